@@ -71,7 +71,7 @@ use crate::text::visible;
 use analysis::Analysis;
 use aside::Aside;
 use drawn::Drawn;
-use evidence::Evidence;
+use evidence::EvidenceView;
 use first_screen::FirstScreen;
 use headline::Headline;
 use keys::KeyRow;
@@ -127,7 +127,7 @@ struct Report {
     /// How a checked file was understood.
     reading: Vec<String>,
     proof: AnomalyProof,
-    evidence: Option<Evidence>,
+    evidence: Option<EvidenceView>,
     next: Option<NextSteps>,
     aside: Aside,
     drawn: Vec<Drawn>,
@@ -233,7 +233,7 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, source: Source<
         nearest: explanation.and_then(|explanation| Nearest::of(record, explanation)),
         reading: Vec::new(),
         proof: AnomalyProof::of(&analysis, &witnesses, is_untimed),
-        evidence: analysis.failing.is_none().then(|| Evidence::of(record, history)),
+        evidence: analysis.failing.is_none().then(|| EvidenceView::of(record, history)),
         aside: Aside::of(&analysis),
         drawn,
         drawn_left_out,

@@ -10,7 +10,7 @@ pub use shakedown_record::{
     TurningPoint, VerdictWord, ZoneRecord, saturation, spans, tally, trace,
 };
 pub use shakedown_record::{
-    STUCK_ADMINISTRATION, exercise, is_default, kept, migrate, names, nemesis, probing, programs, reduced_name, replay,
-    rigour, step, traffic, worth,
+    STUCK_ADMINISTRATION, coverage, evidence, is_default, kept, migrate, names, nemesis, probing, programs,
+    reduced_name, replay, severity, step, traffic,
 };
 pub(crate) use shakedown_record::{percentile, versions};

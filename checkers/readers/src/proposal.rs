@@ -34,7 +34,7 @@ use crate::formats::column::Column;
 use crate::mapping::{Mapping, Phase, Tool, Tree};
 use crate::problem::Problem;
 use crate::records::moment::NOT_RECORDED;
-use crate::records::{Moment, Rejection};
+use crate::records::{Rejection, Timestamp};
 use crate::renaming::Renaming;
 use catalogue::{Catalogue, Leaf};
 use function::Function;
@@ -191,7 +191,7 @@ impl Proposer {
 
             let is_unused = match leaf.role {
                 Role::Of(Column::Index) => is_foreign(),
-                Role::Of(Column::Time) => is_foreign() && Moment::of(&cell.text(), field.unit).is_none(),
+                Role::Of(Column::Time) => is_foreign() && Timestamp::of(&cell.text(), field.unit).is_none(),
                 _ => false,
             };
             if is_unused && !cell.is_empty() && cell.text() != NOT_RECORDED {

@@ -40,4 +40,4 @@ pub(crate) use remains::CUT_OFF;
 pub(crate) use scan::{Model, Rejection, Scan, Scanner, State, Vocabulary};
 pub(crate) use table::Table;
 pub(crate) use tally::{Ignored, Tally};
-pub(crate) use times::{Moment, SECOND, Times, unit_name};
+pub(crate) use times::{SECOND, Times, Timestamp, unit_name};

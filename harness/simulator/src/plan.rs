@@ -38,7 +38,7 @@ pub use crate::simulation::host::MAX_NODES;
 pub use clients::{ClientPlan, Step};
 pub use deployment::{Deployment, Region};
 pub use error::{PlanError, invalid_at};
-pub use fault::{Fault, LASTING_MS, Moment};
+pub use fault::{Fault, LASTING_MS, Onset};
 pub(crate) use file::Schema;
 pub use probe::{Probe, RequestName, StatementName};
 pub use regions::{Regions, RegionsError};

@@ -10,6 +10,7 @@ mod checks;
 pub(crate) mod ci_campaigns;
 mod compare;
 mod everyday;
+mod evidence;
 mod first_steps;
 mod guessed_layouts;
 mod histories;
@@ -25,7 +26,6 @@ mod request_logs;
 mod runs;
 mod stored;
 mod untrusted_files;
-mod worth;
 
 pub fn shakedown(folder: &Path, arguments: &[&str]) -> Output {
     // Without this variable of cargo, the printed commands are those of an installed program.

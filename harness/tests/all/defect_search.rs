@@ -10,7 +10,7 @@ use shakedown_engine::campaign::{self, Campaign, Job};
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_simulator::faults::{FaultKind, Kind};
-use shakedown_simulator::plan::{Fault, Moment, Plan};
+use shakedown_simulator::plan::{Fault, Onset, Plan};
 use shakedown_simulator::search::{Rollout, Scenario};
 
 /// Returns a built-in system with one of its workloads.
@@ -192,7 +192,7 @@ pub fn find_pinned(rows: Vec<(&'static str, Pinned)>, within: u64) {
 
 /// Returns a fault that begins at a fixed time.
 pub fn at(id: u32, at_ms: u64, lasts_ms: u64, fault: FaultKind) -> Fault {
-    Fault { id, seed: 1, begins: Moment::At { at_ms }, lasts_ms, fault }
+    Fault { id, seed: 1, begins: Onset::At { at_ms }, lasts_ms, fault }
 }
 
 /// Returns a fault that is triggered by an event, of any node or of a given one.
@@ -203,7 +203,7 @@ pub fn on(
     lasts_ms: u64,
     fault: FaultKind,
 ) -> Fault {
-    let begins = Moment::On { on: event.to_owned(), node: node.map(str::to_owned), nth, plus_ms };
+    let begins = Onset::On { on: event.to_owned(), node: node.map(str::to_owned), nth, plus_ms };
     Fault { begins, ..at(id, 0, lasts_ms, fault) }
 }
 

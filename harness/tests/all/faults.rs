@@ -12,7 +12,7 @@ use shakedown_cli::built_in::pairings;
 use shakedown_engine::catalogue::{JudgedRun, Pairing, pair_of};
 use shakedown_results::{FaultRecord, VerdictWord};
 use shakedown_simulator::faults::{ClockDrift, ClockFreeze, ClockJump, Draw, FaultKind, Focus, Kind};
-use shakedown_simulator::plan::{Fault, Moment, Plan};
+use shakedown_simulator::plan::{Fault, Onset, Plan};
 use shakedown_simulator::search::Scenario;
 
 use crate::examples::tcp_store::TcpStore;
@@ -53,7 +53,7 @@ fn fault(id: u32, kind: &str, nodes: &[String], roles: &[&str], at_ms: u64, last
         focus: Focus::Nobody,
         chance: &mut chance,
     });
-    Fault::new(id, u64::from(id) + 7, Moment::At { at_ms }, lasts_ms, fault)
+    Fault::new(id, u64::from(id) + 7, Onset::At { at_ms }, lasts_ms, fault)
 }
 
 fn run(pairing: &dyn Pairing, mut plan: Plan, faults: Vec<Fault>) -> JudgedRun {
@@ -317,7 +317,7 @@ fn clock_faults_have_the_right_error_and_monotonic_time_never_goes_back() {
         (FaultKind::ClockJump(ClockJump { nodes: node(), by_ms: -200 }), -200, 0, 0),
     ];
     for (kind, at_the_end, afterwards, of_run) in rows {
-        let fault = Fault { id: 0, seed: 1, begins: Moment::At { at_ms: 500 }, lasts_ms: 400, fault: kind };
+        let fault = Fault { id: 0, seed: 1, begins: Onset::At { at_ms: 500 }, lasts_ms: 400, fault: kind };
         let judged = run(&*watch, plan.clone(), vec![fault.clone()]);
         let mut before = 0;
         for event in judged.execution.trace.iter().filter(|event| event.event == "clock") {

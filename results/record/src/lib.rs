@@ -12,8 +12,10 @@
 
 #![warn(unreachable_pub)]
 
+mod campaign_coverage;
+pub mod coverage;
+pub mod evidence;
 mod example;
-pub mod exercise;
 pub mod kept;
 pub mod migrate;
 pub mod names;
@@ -22,17 +24,15 @@ pub mod percentile;
 pub mod probing;
 pub mod programs;
 pub mod replay;
-pub mod rigour;
 mod run;
 pub mod saturation;
+pub mod severity;
 pub mod spans;
 pub mod step;
-mod sufficiency;
 pub mod tally;
 pub mod text;
 pub mod trace;
 pub mod traffic;
 pub mod versions;
-pub mod worth;
 
 pub use run::*;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Level};
 
-use crate::exercise::Exercise;
+use crate::coverage::Coverage;
 use crate::names::common_name_in;
 use crate::text::{anomaly_words, shortened};
 use crate::{AnomalyRecord, RunRecord, VerdictWord, is_default};
@@ -19,7 +19,8 @@ pub struct ProgramFacts {
     /// True if a mistake of the system file or of the client ended the run.
     pub is_aborted: bool,
     pub waited: Waited,
-    pub exercise: Exercise,
+    #[serde(rename = "exercise")]
+    pub coverage: Coverage,
     pub excuses: Excuses,
     /// For each kind of anomaly that the mode allows, the position of its first example among the anomalies of the run.
     #[serde(skip_serializing_if = "is_default")]

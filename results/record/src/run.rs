@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::evidence::Evidence;
 use crate::migrate;
 use crate::programs::ProgramFacts;
 use crate::text::grouped;
 use crate::versions::MixedVersions;
-use crate::worth::Worth;
 
 /// The schema of [`RunRecord`].
 pub const RUN_SCHEMA: &str = "shakedown/run/2";
@@ -124,8 +124,8 @@ pub struct RunRecord {
     /// Network statistics.
     pub messages: Messages,
     /// The evidence behind the verdict. The record of a checked file has none, nor have those of early releases.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub worth: Option<Worth>,
+    #[serde(rename = "worth", default, skip_serializing_if = "Option::is_none")]
+    pub evidence: Option<Evidence>,
     /// Present if the nodes were unchanged programs, in real or in simulated time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub programs: Option<Box<ProgramFacts>>,

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use litemap::LiteMap;
 
+use crate::campaign_coverage::CampaignCoverage;
+use crate::evidence::Evidence;
 use crate::kept::{KeptResult, KeptStatus};
 use crate::saturation::{Saturation, States};
-use crate::sufficiency::Sufficiency;
 use crate::text::{plural, visible};
-use crate::worth::Worth;
 use crate::{RunRecord, VerdictWord};
 
 /// The number of runs at the start of a campaign that are all listed.
@@ -32,11 +32,11 @@ pub struct Tally {
     /// For each system and mode, its claims, each with true if some run exercised it.
     claims: LiteMap<(String, String), LiteMap<String, bool>>,
     /// Only for runs of programs.
-    sufficiency: LiteMap<Setup, Sufficiency>,
+    campaign_coverage: LiteMap<Setup, CampaignCoverage>,
     states: States,
     totals: Totals,
-    systems: LiteMap<String, (Totals, Worth)>,
-    worth: Worth,
+    systems: LiteMap<String, (Totals, Evidence)>,
+    evidence: Evidence,
     kept: Vec<KeptResult>,
     is_shard: bool,
 }
@@ -101,13 +101,13 @@ impl Tally {
 
     fn add_to_totals(&mut self, run: &RunRecord) {
         self.totals.add(run);
-        let (totals, worth) = self.systems.entry(run.system.clone()).or_default();
+        let (totals, evidence) = self.systems.entry(run.system.clone()).or_default();
         totals.add(run);
-        worth.add(run);
-        self.worth.add(run);
+        evidence.add(run);
+        self.evidence.add(run);
         self.states.add(run);
         if run.has_programs() {
-            self.sufficiency.entry(setup(run)).or_default().add(run);
+            self.campaign_coverage.entry(setup(run)).or_default().add(run);
         }
 
         let claims = self.claims.entry((run.system.clone(), run.mode.clone())).or_default();
@@ -189,21 +189,21 @@ impl Tally {
     }
 
     /// The evidence of all runs. `None` if a record has none, as those of earlier releases.
-    pub fn worth(&self) -> Option<&Worth> {
-        (self.worth.runs == self.totals.runs as u64).then_some(&self.worth)
+    pub fn evidence(&self) -> Option<&Evidence> {
+        (self.evidence.runs == self.totals.runs as u64).then_some(&self.evidence)
     }
 
     /// The sums over one system or all, as the terminal counts them: the operations of the load without those of the
     /// ending, and the faults that took effect.
     pub fn tested(&self, system: Option<&str>) -> Totals {
-        let (totals, worth) = match system.and_then(|system| self.systems.get(system)) {
-            Some((totals, worth)) => (*totals, worth),
-            None => (self.totals, &self.worth),
+        let (totals, evidence) = match system.and_then(|system| self.systems.get(system)) {
+            Some((totals, evidence)) => (*totals, evidence),
+            None => (self.totals, &self.evidence),
         };
-        if self.worth().is_none() {
+        if self.evidence().is_none() {
             return totals;
         }
-        Totals { operations: worth.operations_run as usize, faults: worth.effective() as usize, ..totals }
+        Totals { operations: evidence.operations_run as usize, faults: evidence.effective() as usize, ..totals }
     }
 
     /// The states of all systems, by name.
@@ -235,34 +235,34 @@ impl Tally {
 
     /// The reasons why a campaign without a new failure or an undecided run has tested too little to pass.
     pub fn shortfalls(&self) -> Vec<String> {
-        self.unless_troubled(|sufficiency| Vec::from_iter(sufficiency.shortfall(self.is_shard)))
+        self.unless_troubled(|campaign_coverage| Vec::from_iter(campaign_coverage.shortfall(self.is_shard)))
     }
 
     /// True if the runs with the setup of this one have tested too little.
     pub fn has_shortfall_like(&self, run: &RunRecord) -> bool {
         run.has_programs()
-            && self.sufficiency.get(&setup(run)).is_some_and(|sums| sums.shortfall(self.is_shard).is_some())
+            && self.campaign_coverage.get(&setup(run)).is_some_and(|sums| sums.shortfall(self.is_shard).is_some())
     }
 
     /// The reasons why the tests of such a campaign prove less than they seem to.
     pub fn weaknesses(&self) -> Vec<String> {
-        self.unless_troubled(|sufficiency| sufficiency.weaknesses().collect())
+        self.unless_troubled(|campaign_coverage| campaign_coverage.weaknesses().collect())
     }
 
     /// The sentences of all setups. If there are several, each sentence names its own.
-    fn unless_troubled(&self, sentences: impl Fn(&Sufficiency) -> Vec<String>) -> Vec<String> {
-        if self.sufficiency.is_empty() || self.count(|run| run.effect() != VerdictWord::Valid) > 0 {
+    fn unless_troubled(&self, sentences: impl Fn(&CampaignCoverage) -> Vec<String>) -> Vec<String> {
+        if self.campaign_coverage.is_empty() || self.count(|run| run.effect() != VerdictWord::Valid) > 0 {
             return Vec::new();
         }
 
         let mut all = Vec::new();
-        for ((system, mode, workload, _), sufficiency) in &self.sufficiency {
-            let place = if self.sufficiency.len() > 1 {
+        for ((system, mode, workload, _), campaign_coverage) in &self.campaign_coverage {
+            let place = if self.campaign_coverage.len() > 1 {
                 visible(&format!("{system}/{mode} {workload}: "))
             } else {
                 String::new()
             };
-            all.extend(sentences(sufficiency).into_iter().map(|sentence| format!("{place}{sentence}")));
+            all.extend(sentences(campaign_coverage).into_iter().map(|sentence| format!("{place}{sentence}")));
         }
         all
     }
@@ -271,7 +271,7 @@ impl Tally {
     pub fn weak_pass(&self) -> Option<&'static str> {
         if self.weaknesses().is_empty() {
             None
-        } else if self.sufficiency.values().any(Sufficiency::is_blind) {
+        } else if self.campaign_coverage.values().any(CampaignCoverage::is_blind) {
             Some("the tests passed, but lost data was not judged")
         } else {
             Some("the tests passed, but may hide failures")

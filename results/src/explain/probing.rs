@@ -8,7 +8,7 @@ const MAX_REMARKS: usize = 5;
 
 /// Each line has a label, and a sentence without its full stop.
 pub fn lines(tally: &Tally) -> Vec<(&'static str, String)> {
-    let probings = tally.listed().iter().filter_map(|run| run.programs.as_ref()?.exercise.probes.as_ref());
+    let probings = tally.listed().iter().filter_map(|run| run.programs.as_ref()?.coverage.probes.as_ref());
     let lines = probings.flat_map(describe);
     lines.map(|(label, words)| (label, visible(&words))).collect()
 }

@@ -146,8 +146,8 @@ fn identity(record: &RunRecord) -> Vec<Fact> {
 /// Counts the operations. Those of the workload stand apart, so that their number agrees with the rest of the report.
 fn size(record: &RunRecord, history: &History) -> Fact {
     let all = history.len() as u64;
-    let of_workload = match (record.worth.as_ref(), &record.shrunk) {
-        (Some(worth), _) => all.min(worth.operations_run),
+    let of_workload = match (record.evidence.as_ref(), &record.shrunk) {
+        (Some(evidence), _) => all.min(evidence.operations_run),
         (None, Some(shrunk)) => all.min(shrunk.operations[1] as u64),
         (None, None) => all,
     };

@@ -11,8 +11,8 @@ use crate::record::{FaultRecord, RunRecord};
 use crate::text;
 
 /// The activity that makes a pass meaningful.
-pub(crate) struct Evidence {
-    pub worth: Option<String>,
+pub(crate) struct EvidenceView {
+    pub sentence: Option<String>,
     pub functions: Vec<FunctionRow>,
     /// The number of pairs of concurrent operations.
     pub pairs: String,
@@ -29,12 +29,12 @@ pub(crate) struct Evidence {
     pub lost: String,
 }
 
-impl Evidence {
-    pub(crate) fn of(record: &RunRecord, history: &History) -> Evidence {
+impl EvidenceView {
+    pub(crate) fn of(record: &RunRecord, history: &History) -> EvidenceView {
         let (pairs, same_object) = overlapping_pairs(history);
         let (reach, never_reached) = reach(record);
-        Evidence {
-            worth: record.worth.as_ref().map(|worth| worth.sentence(history.operations().count() as u64)),
+        EvidenceView {
+            sentence: record.evidence.as_ref().map(|evidence| evidence.sentence(history.operations().count() as u64)),
             functions: functions(history),
             pairs: text::grouped(pairs),
             same_object: text::grouped(same_object),

@@ -50,7 +50,7 @@ pub(crate) fn sentence(record: &RunRecord, failing: Option<&AnomalyRecord>) -> S
 /// Example: `2,400 operations on 3 nodes with 25 faults`.
 fn tested(record: &RunRecord) -> String {
     // The next sentence of the page has the numbers.
-    if record.worth.as_ref().is_some() {
+    if record.evidence.as_ref().is_some() {
         return "The checks".to_owned();
     }
 

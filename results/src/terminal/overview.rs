@@ -7,8 +7,8 @@ use std::fmt::Write as _;
 use super::finding::COLUMNS;
 use super::{DIM, GOOD, UNSURE, clipped, headline};
 use crate::explain::verdict::allowed_overload;
+use crate::record::evidence::{Evidence, labelled};
 use crate::record::tally::Tally;
-use crate::record::worth::{Worth, labelled};
 use crate::record::{ONLY_MODE, RunRecord, VerdictWord};
 use crate::text::{counted, visible};
 
@@ -44,7 +44,7 @@ impl Overview<'_> {
         let mut notes: Vec<String> = self.notes.iter().map(|note| visible(note)).collect();
         let Some(finding) = self.finding else {
             let mut lines = self.opening(&counts);
-            lines.extend(self.runs.worth().into_iter().flat_map(Worth::lines));
+            lines.extend(self.runs.evidence().into_iter().flat_map(Evidence::lines));
             lines.push(String::new());
 
             notes.splice(0..0, self.observations());

@@ -459,7 +459,7 @@ impl<C: Command> Raft<C> {
 
     /// Reports that the planted defect has changed the node's behaviour.
     fn report_defect(&self, out: &mut Vec<Output<C>>) {
-        self.report(RaftEvent::DefectBit, out);
+        self.report(RaftEvent::DefectTriggered, out);
     }
 }
 

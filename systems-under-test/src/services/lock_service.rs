@@ -89,7 +89,7 @@ pub enum Output {
     /// Report that the process has checked its lease and begins to work.
     Began(Token),
     /// Report that the planted defect changed the behaviour.
-    DefectBit,
+    DefectTriggered,
 }
 
 defects! {

@@ -1,7 +1,7 @@
 //! The names that logs give to the fields and events of a lock.
 
 use crate::records::outcome::is_error;
-use crate::records::{self, Meaning, Moment, OF_LOCKS, Suspicion, Vocabulary, named_in, plain};
+use crate::records::{self, Meaning, OF_LOCKS, Suspicion, Timestamp, Vocabulary, named_in, plain};
 use crate::words::truth_of;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ fn is_number(text: &str) -> bool {
 }
 
 fn is_time(text: &str) -> bool {
-    Moment::of(text, None).is_some()
+    Timestamp::of(text, None).is_some()
 }
 
 const ENDS: &[Field] = &[Field::Released, Field::Expires, Field::Lasts];
@@ -106,7 +106,7 @@ impl records::Field for Field {
             lacks: ENDS,
             by_name: (&["releas", "until", "expir", "end", "stop", "free", "left", "deadline"], is_time),
             by_content: Some(|text| {
-                Moment::of(text, None).is_some_and(|time| time.plain().is_none_or(|number| number > 1e9))
+                Timestamp::of(text, None).is_some_and(|time| time.plain().is_none_or(|number| number > 1e9))
             }),
         },
         Suspicion {

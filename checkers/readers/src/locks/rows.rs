@@ -9,7 +9,7 @@ use super::fields::{Field, Kind, is_level_or_state, is_refusal, is_shared, mode_
 use super::names::Names;
 use crate::account::{Account, Suspect};
 use crate::problem::Problem;
-use crate::records::{Fields, Found, Lexicon, Model, Moment, Record, Rejection, SECOND, Tally, Times, plain};
+use crate::records::{Fields, Found, Lexicon, Model, Record, Rejection, SECOND, Tally, Times, Timestamp, plain};
 use crate::renaming::Renaming;
 
 /// An event, or a lease with its beginning and its end.
@@ -22,11 +22,11 @@ pub(super) struct Row {
     pub kind: Kind,
     /// `None` if the record has no mode.
     pub is_shared: Option<bool>,
-    pub at: Moment,
-    pub asked: Option<Moment>,
-    pub renewed: Option<Moment>,
-    pub released: Option<Moment>,
-    pub expires: Option<Moment>,
+    pub at: Timestamp,
+    pub asked: Option<Timestamp>,
+    pub renewed: Option<Timestamp>,
+    pub released: Option<Timestamp>,
+    pub expires: Option<Timestamp>,
     /// The length of the lease in nanoseconds.
     pub lasts: Option<u64>,
 }
@@ -262,7 +262,7 @@ impl Rows {
             );
             return Err(problem.into());
         }
-        let is_date = |row: &Row| matches!(row.at, Moment::Exact(time) | Moment::MonthFirst(time) if time > 1_000_000_000 * SECOND);
+        let is_date = |row: &Row| matches!(row.at, Timestamp::Exact(time) | Timestamp::MonthFirst(time) if time > 1_000_000_000 * SECOND);
         if self.times.has_numbers() && self.times.calendar_unit().is_none() && self.all.iter().any(is_date) {
             let problem = "found dates beside numbers that do not count from 1970: expected all times from one clock";
             return Err(self.ends_as_lengths(problem.to_owned()));

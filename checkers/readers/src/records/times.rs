@@ -15,7 +15,7 @@ use crate::words::is_same;
 pub(crate) const SECOND: u64 = 1_000_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Moment {
+pub(crate) enum Timestamp {
     /// In nanoseconds.
     Exact(u64),
     /// A date such as `1/2/2026` in nanoseconds, if its month comes first.
@@ -25,27 +25,29 @@ pub(crate) enum Moment {
     Fraction(f64),
 }
 
-impl Moment {
+impl Timestamp {
     /// Parses a date or a number, whose unit in nanoseconds may be known.
-    pub(crate) fn of(text: &str, unit: Option<u64>) -> Option<Moment> {
+    pub(crate) fn of(text: &str, unit: Option<u64>) -> Option<Timestamp> {
         if let Ok(whole) = text.parse::<u64>() {
-            return unit.map_or(Some(Moment::Whole(whole)), |unit| whole.checked_mul(unit).map(Moment::Exact));
+            return unit.map_or(Some(Timestamp::Whole(whole)), |unit| whole.checked_mul(unit).map(Timestamp::Exact));
         }
         let (time, is_fraction) = moment::moment_of(text, unit)?;
         Some(match (text.parse(), unit) {
-            (Ok(number), None) if is_fraction => Moment::Fraction(number),
-            (Ok(_), None) => Moment::Whole(time),
+            (Ok(number), None) if is_fraction => Timestamp::Fraction(number),
+            (Ok(_), None) => Timestamp::Whole(time),
             _ if DayAndMonth::parse(text).is_some_and(DayAndMonth::is_ambiguous) => {
-                Moment::MonthFirst(parse_date(text, Some(DateOrder::MonthFirst))?)
+                Timestamp::MonthFirst(parse_date(text, Some(DateOrder::MonthFirst))?)
             }
-            _ => Moment::Exact(time),
+            _ => Timestamp::Exact(time),
         })
     }
 
     /// True if both moments have the same notation, and this one is earlier.
-    pub(crate) fn is_before(self, other: Moment) -> bool {
+    pub(crate) fn is_before(self, other: Timestamp) -> bool {
         match (self, other) {
-            (Moment::Exact(one), Moment::Exact(other)) | (Moment::Whole(one), Moment::Whole(other)) => one < other,
+            (Timestamp::Exact(one), Timestamp::Exact(other)) | (Timestamp::Whole(one), Timestamp::Whole(other)) => {
+                one < other
+            }
             _ => self.plain().zip(other.plain()).is_some_and(|(one, other)| one < other),
         }
     }
@@ -53,9 +55,9 @@ impl Moment {
     /// The number, if it has no unit.
     pub(crate) fn plain(self) -> Option<f64> {
         match self {
-            Moment::Exact(_) | Moment::MonthFirst(_) => None,
-            Moment::Whole(time) => Some(time as f64),
-            Moment::Fraction(time) => Some(time),
+            Timestamp::Exact(_) | Timestamp::MonthFirst(_) => None,
+            Timestamp::Whole(time) => Some(time as f64),
+            Timestamp::Fraction(time) => Some(time),
         }
     }
 }
@@ -77,17 +79,17 @@ pub(crate) struct Times {
 }
 
 impl Times {
-    pub(crate) fn read<F>(&mut self, found: &Found<'_, F>) -> Result<Moment, Problem> {
+    pub(crate) fn read<F>(&mut self, found: &Found<'_, F>) -> Result<Timestamp, Problem> {
         let moment = self.parse(&found.text, found.unit, [found.name(), &found.named.name]);
         moment.ok_or_else(|| found.wrong("a time: a number, or a date such as 2026-12-20T14:00:00.5Z"))
     }
 
     /// Parses the text of a field with these names, in the source and after renaming.
-    pub(crate) fn parse(&mut self, text: &str, unit: Option<u64>, [old, new]: [&str; 2]) -> Option<Moment> {
-        let moment = Moment::of(text, unit)?;
+    pub(crate) fn parse(&mut self, text: &str, unit: Option<u64>, [old, new]: [&str; 2]) -> Option<Timestamp> {
+        let moment = Timestamp::of(text, unit)?;
         match moment {
-            Moment::Whole(_) | Moment::Fraction(_) => return Some(self.without_unit(moment, [old, new])),
-            Moment::Exact(time) if time < 24 * 3_600 * SECOND && text.contains(':') && moment::lacks_date(text) => {
+            Timestamp::Whole(_) | Timestamp::Fraction(_) => return Some(self.without_unit(moment, [old, new])),
+            Timestamp::Exact(time) if time < 24 * 3_600 * SECOND && text.contains(':') && moment::lacks_date(text) => {
                 self.of_day = Some(self.of_day.map_or((time, time), |(min, max)| (min.min(time), max.max(time))));
             }
             _ => DayAndMonth::parse(text).into_iter().for_each(|date| self.dates.observe(date)),
@@ -98,12 +100,12 @@ impl Times {
 
     /// Notes a number without a unit, which is in a field with these names.
     #[inline]
-    pub(crate) fn without_unit(&mut self, moment: Moment, [old, new]: [&str; 2]) -> Moment {
+    pub(crate) fn without_unit(&mut self, moment: Timestamp, [old, new]: [&str; 2]) -> Timestamp {
         if let Some(number) = moment.plain() {
             let (least, greatest) = self.numbers.unwrap_or((number, number));
             self.numbers = Some((least.min(number), greatest.max(number)));
         }
-        self.has_fractions |= matches!(moment, Moment::Fraction(_));
+        self.has_fractions |= matches!(moment, Timestamp::Fraction(_));
 
         if !self.without_unit.iter().any(|(known, _)| is_same(known, old)) {
             self.without_unit.push((old.to_owned(), new.to_owned()));
@@ -175,14 +177,14 @@ impl Times {
         self.numbers.and(unit_name(self.unit))
     }
 
-    pub(crate) fn nanoseconds(&self, moment: Moment) -> u64 {
+    pub(crate) fn nanoseconds(&self, moment: Timestamp) -> u64 {
         match moment {
-            Moment::MonthFirst(time) if self.date_order == Some(DateOrder::DayFirst) => {
+            Timestamp::MonthFirst(time) if self.date_order == Some(DateOrder::DayFirst) => {
                 with_day_first(time).unwrap_or(time)
             }
-            Moment::Exact(time) | Moment::MonthFirst(time) => time,
-            Moment::Whole(time) => time.saturating_mul(self.unit),
-            Moment::Fraction(time) => (time * self.unit as f64).round() as u64,
+            Timestamp::Exact(time) | Timestamp::MonthFirst(time) => time,
+            Timestamp::Whole(time) => time.saturating_mul(self.unit),
+            Timestamp::Fraction(time) => (time * self.unit as f64).round() as u64,
         }
     }
 }

@@ -11,7 +11,7 @@ use super::record::{Request, Requests};
 use super::{RequestLog, RetriesShown, last_numbers, outcome};
 use crate::account::Account;
 use crate::problem::Problem;
-use crate::records::{Moment, plain};
+use crate::records::{Timestamp, plain};
 
 /// The meaning of the fields in this log.
 struct Conventions {
@@ -65,7 +65,7 @@ impl Conventions {
         log: &Requests,
         [client, service, normal]: &[Arc<str>; 3],
     ) -> Result<Attempt, String> {
-        let at = |moment: Moment| log.times.nanoseconds(moment);
+        let at = |moment: Timestamp| log.times.nanoseconds(moment);
         let (start, end) = match (record.start.map(at), record.end.map(at), record.duration) {
             (Some(start), Some(end), _) => (start, Some(end)),
             (Some(start), None, duration) => (start, duration.map(|duration| start.saturating_add(duration))),
@@ -78,7 +78,7 @@ impl Conventions {
             return Err(format!("the request in line {} ends before it starts", record.line));
         }
         let after = |time: u64| start.saturating_add(time);
-        let later = |moment: Moment| log.later_times.nanoseconds(moment);
+        let later = |moment: Timestamp| log.later_times.nanoseconds(moment);
         let number = match self.retries {
             RetriesShown::ByCount => record.total,
             _ => record.number.or(record.total),

@@ -13,7 +13,7 @@ use shakedown_history::requests::AttemptOutcome;
 
 use super::record::Requests;
 use crate::problem::Problem;
-use crate::records::{Cell, Moment, Named, Record, Rejection, Tally};
+use crate::records::{Cell, Named, Record, Rejection, Tally, Timestamp};
 
 /// The requests in progress.
 #[derive(Default)]
@@ -31,8 +31,11 @@ pub(super) fn is_event(record: &Record<'_>) -> bool {
 /// Adds an event.
 pub(super) fn add(event: &Record<'_>, requests: &mut Requests, tally: &mut Tally) -> Result<(), Rejection> {
     let (kind, function, progress) = (event.text("type"), event.text("f"), &mut requests.in_progress);
-    let time =
-        event.text("time").parse().map(Moment::Exact).map_err(|_| Problem::new(0, "found no `time` in nanoseconds"))?;
+    let time = event
+        .text("time")
+        .parse()
+        .map(Timestamp::Exact)
+        .map_err(|_| Problem::new(0, "found no `time` in nanoseconds"))?;
     let Ok(process) = event.text("process").parse() else {
         progress.has_healed |= function == "heal";
         let begins = function.starts_with("start-");

@@ -11,7 +11,7 @@ use super::fields::Field;
 use super::{access, history, k6, outcome};
 use crate::problem::Problem;
 use crate::records::moment::duration_of;
-use crate::records::{Fields, Found, Lexicon, Model, Moment, Preset, Record, Rejection, Tally, Times, plain};
+use crate::records::{Fields, Found, Lexicon, Model, Preset, Record, Rejection, Tally, Times, Timestamp, plain};
 use crate::renaming::Renaming;
 
 /// The fields of a request.
@@ -21,8 +21,8 @@ pub(super) struct Request {
     pub number: Option<u32>,
     /// The number of all attempts for the request.
     pub total: Option<u32>,
-    pub start: Option<Moment>,
-    pub end: Option<Moment>,
+    pub start: Option<Timestamp>,
+    pub end: Option<Timestamp>,
     pub duration: Option<u64>,
     pub outcome: Option<AttemptOutcome>,
     /// The HTTP status or the code of gRPC. Load generators write 0 if there was no answer.
@@ -33,9 +33,9 @@ pub(super) struct Request {
     pub class: Option<Arc<str>>,
     pub caller: Option<Arc<str>>,
     pub callee: Option<Arc<str>>,
-    pub deadline: Option<Moment>,
+    pub deadline: Option<Timestamp>,
     pub timeout: Option<u64>,
-    pub work_began: Option<Moment>,
+    pub work_began: Option<Timestamp>,
     pub queued: Option<u64>,
 }
 
@@ -57,7 +57,7 @@ pub(super) struct Requests {
     pub times: Times,
     pub later_times: Times,
     /// Beginnings and ends of the trigger.
-    pub trigger: Vec<(bool, Moment)>,
+    pub trigger: Vec<(bool, Timestamp)>,
     /// The first name of each field that has occurred.
     pub fields: BTreeMap<Field, String>,
     texts: BTreeMap<String, Arc<str>>,

@@ -10,10 +10,10 @@ use serde::Serialize;
 use shakedown_engine::campaign::{cause, harm};
 use shakedown_results::export::Reports;
 use shakedown_results::page::index::{self, Again, Gaps, Guarantees};
+use shakedown_results::record::evidence::Evidence;
 use shakedown_results::record::kept::{self, KeptResult};
 use shakedown_results::record::replay::ReplayCommand;
 use shakedown_results::record::saturation::Saturation;
-use shakedown_results::record::worth::Worth;
 use shakedown_results::store::journal::{EARLIER_SUMMARY, INDEX, JUNIT, SUMMARY};
 use shakedown_results::store::owned::Folder;
 use shakedown_results::store::{directory, journal};
@@ -212,7 +212,8 @@ struct Summary<'a> {
     /// The reasons why too little was tested, and those to distrust the tests.
     shortfalls: Vec<String>,
     weaknesses: Vec<String>,
-    worth: Option<&'a Worth>,
+    #[serde(rename = "worth")]
+    evidence: Option<&'a Evidence>,
     kept: &'a [KeptResult],
 }
 
@@ -241,7 +242,7 @@ impl<'a> Summary<'a> {
             unexercised: tally.unexercised().collect(),
             shortfalls: tally.shortfalls(),
             weaknesses: tally.weaknesses(),
-            worth: tally.worth(),
+            evidence: tally.evidence(),
             kept: tally.kept(),
         }
     }
@@ -265,7 +266,7 @@ impl<'a> Summary<'a> {
         self.kept.iter().map(KeptResult::text).for_each(print);
         print(terminal::table(runs));
         print("");
-        self.worth.into_iter().flat_map(Worth::lines).for_each(print);
+        self.evidence.into_iter().flat_map(Evidence::lines).for_each(print);
         let reached: Vec<String> = self.reach.iter().map(|(mark, times)| format!("{mark} {times}")).collect();
         if !reached.is_empty() {
             print(terminal::listed("reached ", 9, &reached.join(", ")));

@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 use shakedown_checkers::parallel;
 use shakedown_history::internal::quoted;
 use shakedown_processes::maelstrom::{Maelstrom, Options, Tested, link_latest};
-use shakedown_results::record::worth::Worth;
+use shakedown_results::record::evidence::Evidence;
 use shakedown_results::{Outcomes, RunRecord, VerdictWord, plural};
 
 use crate::options::{real, seeds};
@@ -146,7 +146,7 @@ fn run(
         Err(_) => (true, VerdictWord::Invalid),
     };
     let (mut worst, mut passed) = (None, 0);
-    let mut worth = Worth::default();
+    let mut evidence = Evidence::default();
     parallel::for_each(
         arguments.jobs.map_or(2 * parallel::cores(), |jobs| jobs as usize).min(count),
         seeds,
@@ -155,7 +155,7 @@ fn run(
             let (is_aborted, verdict) = severity(&result);
             passed += usize::from(verdict == VerdictWord::Valid);
             if let Ok((tested, _)) = &result {
-                worth.add(&tested.run.record);
+                evidence.add(&tested.run.record);
             }
             match result.as_ref().map(|(tested, _)| &tested.run.record) {
                 Ok(record) if json => print(serde_json::json!(record)),
@@ -186,7 +186,7 @@ fn run(
 
     if !json {
         (count > 1).then(|| print(format_args!("{passed} of {count} seeds passed\n")));
-        report(&tested, &worth, &arguments.out.join("latest"));
+        report(&tested, &evidence, &arguments.out.join("latest"));
     }
     Ok(tested.run.record.verdict)
 }
@@ -203,13 +203,13 @@ fn counts(record: &RunRecord) -> String {
 }
 
 /// `worth` is that of all seeds.
-fn report(tested: &Tested, worth: &Worth, latest: &Path) {
+fn report(tested: &Tested, evidence: &Evidence, latest: &Path) {
     let RunRecord { system, workload, seed, verdict, claims, .. } = &tested.run.record;
     match verdict {
         VerdictWord::Valid => {
             let claims: Vec<&str> = claims.iter().map(|claim| claim.claim.as_str()).collect();
             print_line(format_args!("PASSED  {system} under {workload}: {}", claims.join(", ")));
-            worth.lines().into_iter().for_each(print);
+            evidence.lines().into_iter().for_each(print);
         }
         _ => print(tested.run.finding(program())),
     }

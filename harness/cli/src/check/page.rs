@@ -176,7 +176,7 @@ fn unjudged_record(file: &str, model: &str, history: &History) -> RunRecord {
         phases: Phases::default(),
         reach: BTreeMap::new(),
         messages: Messages::default(),
-        worth: None,
+        evidence: None,
         programs: None,
         marks: Marks::default(),
         figures: BTreeMap::new(),

@@ -9,7 +9,7 @@ use std::fmt;
 use shakedown_simulator::faults::{
     Bridge, FaultKind, Kill, Partition, Pause, SlowNode, SlowSync, THERE, largest_minority,
 };
-use shakedown_simulator::plan::{Deployment, Moment, Region, Regions, offered};
+use shakedown_simulator::plan::{Deployment, Onset, Region, Regions, offered};
 use shakedown_system::{ComparedUnder, ModeInfo};
 use thiserror::Error;
 
@@ -122,7 +122,7 @@ pub enum Failure {
 }
 
 /// A fault with its start and its duration, in steps.
-pub type Timed = (Moment, u64, FaultKind);
+pub type Timed = (Onset, u64, FaultKind);
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -312,7 +312,7 @@ impl Failure {
         turn: usize,
     ) -> Vec<Timed> {
         let lasts = setting.steps(setting.failure_ms);
-        let throughout = |fault| (Moment::At { at_ms: setting.steps(setting.failure().start) }, lasts, fault);
+        let throughout = |fault| (Onset::At { at_ms: setting.steps(setting.failure().start) }, lasts, fault);
         let kill = |nodes| vec![throughout(FaultKind::Kill(Kill { nodes }))];
         let is_hit = |region: &&Region| match self {
             Failure::Region(name) | Failure::Partition(Some(name)) => region.name == *name,
@@ -348,7 +348,7 @@ impl Failure {
             Failure::Bridge => bridges(nodes, &nodes[1 + turn % (nodes.len() - 1)]).map(throughout).collect(),
             Failure::Pause => pauses(setting, mode, &Target::Leader.in_plan(mode, nodes, turn)).into(),
             Failure::Coordinator { after } => {
-                let begins = Moment::On { on: (*after).to_owned(), node: None, nth: 1 + turn as u32 % 5, plus_ms: 0 };
+                let begins = Onset::On { on: (*after).to_owned(), node: None, nth: 1 + turn as u32 % 5, plus_ms: 0 };
                 vec![(begins, lasts, FaultKind::Kill(Kill { nodes: vec![THERE.to_owned()] }))]
             }
         }
@@ -373,11 +373,11 @@ fn pauses(setting: &Setting, mode: &ModeInfo, leader: &str) -> [Timed; 2] {
         let (target, begins) = match mode.properties.compared_under {
             ComparedUnder::Pauses { role, after } => {
                 let plus_ms = setting.steps(setting.scaled(6));
-                (role, Moment::On { on: after.to_owned(), node: None, nth: 15 + 25 * nth, plus_ms })
+                (role, Onset::On { on: after.to_owned(), node: None, nth: 15 + 25 * nth, plus_ms })
             }
             _ => {
                 let at_ms = setting.steps(setting.failure().start + u64::from(nth) * setting.failure_ms / 2);
-                (leader, Moment::At { at_ms })
+                (leader, Onset::At { at_ms })
             }
         };
         (

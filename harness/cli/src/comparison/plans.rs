@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use shakedown_engine::catalogue::{Adapter, Pairing};
 use shakedown_simulator::faults::{ClockDrift, ClockJump, EmptyCache, FaultKind};
-use shakedown_simulator::plan::{Fault, Moment, Plan, PlanError, WorkloadPlan};
+use shakedown_simulator::plan::{Fault, Onset, Plan, PlanError, WorkloadPlan};
 use shakedown_simulator::search::{Profile, Scenario, rollouts};
 use shakedown_simulator::simulation::chance::Seed;
 use shakedown_system::paths::Paths;
@@ -50,7 +50,7 @@ impl LoadTest<'_> {
     /// The faults that prepare the cluster: they make the first node lead, or set clocks wrong.
     fn preparation(&self, nodes: &[String], turn: usize) -> Vec<Timed> {
         let node = |nth: usize| vec![nodes[nth % nodes.len()].clone()];
-        let from_start = |lasts_ms, fault| (Moment::At { at_ms: 0 }, lasts_ms, fault);
+        let from_start = |lasts_ms, fault| (Onset::At { at_ms: 0 }, lasts_ms, fault);
         if self.mode.properties.compared_under == ComparedUnder::WrongClocks {
             let ahead =
                 FaultKind::ClockJump(ClockJump { nodes: node(turn), by_ms: self.setting.steps(200).cast_signed() });
@@ -181,7 +181,7 @@ fn draw_calm(pairing: &dyn Pairing, scenario: &Scenario, seed: u64) -> Result<Pl
 fn empty_caches(nodes: &[String], stop_ms: u64) -> Timed {
     let [begins, ends] = OpenLoad::TRIGGER.map(|part| (stop_ms as f64 * part) as u64);
     let inner = if nodes.len() > 2 { &nodes[1..nodes.len() - 1] } else { nodes };
-    (Moment::At { at_ms: begins }, ends - begins, FaultKind::EmptyCache(EmptyCache { nodes: inner.to_vec() }))
+    (Onset::At { at_ms: begins }, ends - begins, FaultKind::EmptyCache(EmptyCache { nodes: inner.to_vec() }))
 }
 
 fn numbered(faults: impl IntoIterator<Item = Timed>, seed: u64) -> Vec<Fault> {

@@ -13,13 +13,13 @@ use shakedown_engine::failure::explain::investigate;
 use shakedown_engine::failure::kept::{Accepting, KeptFile, fails_nearby};
 use shakedown_engine::reproduce::{Repetitions, Replay, RunError};
 use shakedown_processes::Programs;
+use shakedown_results::record::evidence::Evidence;
 use shakedown_results::record::reduced_name;
 use shakedown_results::record::replay::ReplayCommand;
-use shakedown_results::record::worth::Worth;
 use shakedown_results::store::directory::{self, write_lines};
 use shakedown_results::terminal::{headline, still_overloaded};
 use shakedown_results::{AnomalyRecord, RunRecord, VerdictWord};
-use shakedown_simulator::plan::{Moment, Plan};
+use shakedown_simulator::plan::{Onset, Plan};
 
 use super::{kept, latest};
 use crate::options::list::unknown;
@@ -305,7 +305,7 @@ fn warn_of_lucky_timing(pairing: &dyn Pairing, judged: &JudgedRun) {
 fn print_result(judged: &JudgedRun, folder: &Path, verbose: bool) {
     if judged.record.verdict == VerdictWord::Valid && judged.record.example().is_none() {
         print_line(format_args!("PASSED  {}", judged.record.run));
-        judged.record.worth.iter().flat_map(Worth::lines).for_each(print);
+        judged.record.evidence.iter().flat_map(Evidence::lines).for_each(print);
         still_overloaded(std::slice::from_ref(&judged.record)).into_iter().for_each(print);
     } else if verbose {
         print(judged.verbose_finding(crate::output::program()));
@@ -322,7 +322,7 @@ fn print_unstarted_faults(judged: &JudgedRun) {
     for fault in judged.record.applied_faults.iter().filter(|fault| fault.began.is_none()) {
         let planned = judged.plan.faults.iter().find(|planned| planned.id == fault.id);
         let reason = match planned.map(|planned| &planned.begins) {
-            Some(Moment::At { .. }) => "the clients had finished before, or no node had the role",
+            Some(Onset::At { .. }) => "the clients had finished before, or no node had the role",
             _ => "the event that triggers it did not occur",
         };
         print_line(format_args!("fault {} ({} {}) never started: {reason}", fault.id, fault.kind, fault.description));

@@ -14,7 +14,7 @@ use shakedown_checkers::parallel;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_engine::failure::shrink::{Failure, Invoked, invocations};
 use shakedown_results::{Fork, TurningPoint};
-use shakedown_simulator::plan::{Branch, Moment, Plan};
+use shakedown_simulator::plan::{Branch, Onset, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 use shakedown_simulator::simulation::chance::Seed;
 
@@ -64,7 +64,7 @@ fn variant(plan: &Plan, times: &[Vec<Invoked>], branch: Branch) -> Plan {
     let mut plan = Plan { branch: Some(branch), ..plan.clone() };
     let (now, mut chance) = (branch.at_ms, Seed(branch.seed).stream("future"));
     for fault in &mut plan.faults {
-        if let Moment::At { at_ms } = &mut fault.begins
+        if let Onset::At { at_ms } = &mut fault.begins
             && *at_ms > now
         {
             *at_ms = chance.random_range(now + 1..=plan.stop_ms.max(now + 1));

@@ -5,7 +5,7 @@ use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Operation, Outcome};
 use shakedown_results::terminal::waterfall;
 use shakedown_simulator::faults::{FaultKind, SlowSync};
-use shakedown_simulator::plan::{Fault, Moment};
+use shakedown_simulator::plan::{Fault, Onset};
 use shakedown_simulator::search::Scenario;
 
 use crate::output::{CliError, Status, print};
@@ -27,7 +27,7 @@ pub(super) fn run() -> Result<Status, CliError> {
     plan.faults = vec![Fault {
         id: 0,
         seed: 1,
-        begins: Moment::At { at_ms: 1_000 },
+        begins: Onset::At { at_ms: 1_000 },
         lasts_ms: 100,
         fault: FaultKind::SlowSync(SlowSync { nodes, by_ms: 40 }),
     }];

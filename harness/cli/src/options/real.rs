@@ -10,8 +10,8 @@ use shakedown_checkers::Claim;
 use shakedown_engine::campaign;
 use shakedown_engine::catalogue::{JudgedRun, Pairing};
 use shakedown_processes::{Definition, INCLUDED, Origin, Programs, keep_open_logs, missing_namespaces};
+use shakedown_results::record::evidence::{Evidence, labelled};
 use shakedown_results::record::programs::{Excuses, ProgramFacts};
-use shakedown_results::record::worth::{Worth, labelled};
 use shakedown_results::store::directory;
 use shakedown_results::terminal::wrapped;
 use shakedown_results::{Outcomes, RunRecord, Tally, VerdictWord, plural, prefix, probe_lines, visible};
@@ -419,7 +419,7 @@ pub(crate) fn report_replay(
 
     let runs: Tally = records.into_iter().collect();
     if run.record.verdict == VerdictWord::Valid {
-        runs.worth().into_iter().flat_map(Worth::lines).for_each(print);
+        runs.evidence().into_iter().flat_map(Evidence::lines).for_each(print);
     } else if verbose {
         print(run.verbose_finding(program()));
     } else {

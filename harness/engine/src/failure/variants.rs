@@ -4,7 +4,7 @@
 use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_simulator::faults::{Group, Need};
-use shakedown_simulator::plan::{Fault, LASTING_MS, Machines, Moment, Plan};
+use shakedown_simulator::plan::{Fault, LASTING_MS, Machines, Onset, Plan};
 use shakedown_simulator::search::pick;
 use shakedown_simulator::simulation::chance::Seed;
 use shakedown_simulator::simulation::scheduling::choices::{Chance, Choice, ChoiceKind};
@@ -116,8 +116,8 @@ impl Shifts {
 
     fn move_fault(&mut self, fault: &mut Fault, from_ms: u64, late_ms: i64) {
         let (begins_ms, late_ms) = match &mut fault.begins {
-            Moment::At { at_ms } if *at_ms >= from_ms => (at_ms, late_ms),
-            Moment::At { at_ms: time } | Moment::On { plus_ms: time, .. } => (time, 0),
+            Onset::At { at_ms } if *at_ms >= from_ms => (at_ms, late_ms),
+            Onset::At { at_ms: time } | Onset::On { plus_ms: time, .. } => (time, 0),
         };
         *begins_ms = begins_ms.saturating_add_signed(late_ms + self.draw(0.3));
 

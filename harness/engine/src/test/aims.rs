@@ -11,7 +11,7 @@ use std::time::Duration;
 use shakedown_checkers::Rule;
 use shakedown_checkers::measure::time_figure;
 use shakedown_simulator::faults::Group;
-use shakedown_simulator::plan::{Fault, LASTING_MS, Moment, Plan, PlanError};
+use shakedown_simulator::plan::{Fault, LASTING_MS, Onset, Plan, PlanError};
 use shakedown_simulator::run::runner::MILLISECOND;
 use shakedown_simulator::search::{Profile, Scenario};
 
@@ -86,7 +86,7 @@ impl Adapter for Aimed<'_> {
         let mut plan = self.base.draft(scenario, seed, profile)?;
         let at_ms = self.moments[&seed];
         if let Some(fault) = next_fault(&mut plan, at_ms) {
-            fault.begins = Moment::At { at_ms: at_ms + 1 };
+            fault.begins = Onset::At { at_ms: at_ms + 1 };
         }
         Ok(Plan { name: format!("{}-aimed", plan.name), ..plan })
     }
@@ -95,8 +95,8 @@ impl Adapter for Aimed<'_> {
 /// The first fault after a time that can begin earlier. The steps of a rollout and changes of members have an order.
 fn next_fault(plan: &mut Plan, after_ms: u64) -> Option<&mut Fault> {
     let begins = |fault: &Fault| match (&fault.begins, fault.kind().group()) {
-        (Moment::On { .. }, _) | (_, Group::Rollout | Group::Cluster) => None,
-        (Moment::At { at_ms }, _) => Some(*at_ms).filter(|at_ms| *at_ms > after_ms + 1 && fault.lasts_ms < LASTING_MS),
+        (Onset::On { .. }, _) | (_, Group::Rollout | Group::Cluster) => None,
+        (Onset::At { at_ms }, _) => Some(*at_ms).filter(|at_ms| *at_ms > after_ms + 1 && fault.lasts_ms < LASTING_MS),
     };
     plan.faults.iter_mut().filter(|fault| begins(fault).is_some()).min_by_key(|fault| begins(fault))
 }

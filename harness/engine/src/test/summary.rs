@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use shakedown_checkers::Level;
-use shakedown_results::record::worth::Worth;
+use shakedown_results::record::evidence::Evidence;
 use shakedown_results::{AnomalyRecord, RunRecord, plural, visible};
 use shakedown_simulator::run::runner::is_warning;
 
@@ -30,9 +30,9 @@ impl fmt::Display for Summary {
             write!(f, "\n  {} had accepted failures", plural(accepted, "run"))?;
         }
 
-        let mut worth = Worth::default();
-        self.runs.iter().for_each(|run| worth.add(run));
-        worth.lines().iter().try_for_each(|line| write!(f, "\n  {line}"))?;
+        let mut evidence = Evidence::default();
+        self.runs.iter().for_each(|run| evidence.add(run));
+        evidence.lines().iter().try_for_each(|line| write!(f, "\n  {line}"))?;
 
         let is_idle = |claim: &&str| self.runs.iter().all(|run| run.unexercised().any(|idle| idle == *claim));
         for claim in first.unexercised().filter(is_idle) {

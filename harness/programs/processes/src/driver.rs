@@ -10,7 +10,7 @@ mod ending;
 mod monitor;
 mod notes;
 mod recorder;
-pub(crate) mod rigour;
+pub(crate) mod severity;
 
 use std::rc::Rc;
 use std::sync::Arc;

@@ -276,13 +276,13 @@ impl<W: Served> Pairing for RealPair<W> {
             && let Ok(definition) = self.definition.with_drawn(&first.plan.workload.values.variables)
             && let Some(facts) = &mut first.record.programs
         {
-            facts.exercise.probes = probes::search(&Lab::for_seed(&definition, &first.plan), scenario, confirmations);
+            facts.coverage.probes = probes::search(&Lab::for_seed(&definition, &first.plan), scenario, confirmations);
         }
     }
 
     fn test_the_tests(&self, passed: &mut JudgedRun) {
         let Some(facts) = &mut passed.record.programs else { return };
-        let has_judged_loss = facts.exercise.probes.as_ref().is_some_and(Probing::has_judged_durability);
+        let has_judged_loss = facts.coverage.probes.as_ref().is_some_and(Probing::has_judged_durability);
         // The erasure also finds a strict test that ignores its errors.
         let has_strict_test = self.definition.tests.iter().any(|test| test.when.is_repeated() && !test.may_fail);
 
@@ -290,7 +290,7 @@ impl<W: Served> Pairing for RealPair<W> {
             && (!has_judged_loss || has_strict_test)
             && let Ok(definition) = self.definition.with_drawn(&passed.plan.workload.values.variables)
         {
-            facts.exercise.erasure = Some(cluster::erase_under_tests(&definition, &passed.plan, &facts.exercise));
+            facts.coverage.erasure = Some(cluster::erase_under_tests(&definition, &passed.plan, &facts.coverage));
         }
     }
 }

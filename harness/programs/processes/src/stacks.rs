@@ -1,7 +1,7 @@
 //! Adds stacks to the story of a simulated failure. Each needs a replay that stops at its moment, and a debugger.
 
 #[cfg(unix)]
-mod moments;
+mod snapshots;
 #[cfg(unix)]
 mod tools;
 
@@ -23,7 +23,7 @@ impl Reproducer for WithStacks {
 
     #[cfg(unix)]
     fn add_stacks(&self, pairing: &dyn Pairing, failing: &mut shakedown_engine::catalogue::JudgedRun) {
-        for moments::Moment { at, nodes, threads, words } in moments::of(failing) {
+        for snapshots::Snapshot { at, nodes, threads, words } in snapshots::of(failing) {
             let take = move |stopped: &crate::Stopped<'_>| tools::stack(stopped, threads, &words);
             let stacks = crate::stop_and_visit(pairing, failing.plan.clone(), at, &nodes, take);
             failing.add_listings(stacks.into_iter().flatten().flatten().collect());

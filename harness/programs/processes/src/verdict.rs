@@ -9,7 +9,7 @@ use shakedown_engine::catalogue::JudgedRun;
 use shakedown_engine::failure::capture::wiretap;
 use shakedown_results::explain::diagram::{Diagram, Listing};
 use shakedown_results::record::programs::ProgramFacts;
-use shakedown_results::record::rigour::Rigour;
+use shakedown_results::record::severity::Severity;
 pub(crate) use shakedown_results::record::traffic::STRUCK;
 use shakedown_results::record::traffic::{FileChange, Traffic};
 use shakedown_results::{RunRecord, VerdictWord};
@@ -31,7 +31,7 @@ pub(crate) struct Ran {
     pub facts: ProgramFacts,
     /// The parts of the run's worth that only the driver knows.
     pub dropped_faults: u64,
-    pub rigour: Option<Rigour>,
+    pub severity: Option<Severity>,
     /// True if the run ended with open requests.
     pub is_cut_short: bool,
     pub observations: Option<Observations>,
@@ -96,11 +96,11 @@ pub(crate) fn conclude(plan: Plan, mut record: RunRecord, mut ran: Ran) -> Judge
     }
     time.add_observations(&mut record, &plan, &mut ran);
 
-    let Ran { execution, facts, dropped_faults, rigour, reach, listings, mut traffic, .. } = ran;
+    let Ran { execution, facts, dropped_faults, severity, reach, listings, mut traffic, .. } = ran;
     facts.record_in(&mut record, &execution.history);
-    if let Some(worth) = &mut record.worth {
-        worth.faults_dropped = dropped_faults;
-        worth.rigour = rigour;
+    if let Some(evidence) = &mut record.evidence {
+        evidence.faults_dropped = dropped_faults;
+        evidence.severity = severity;
     }
 
     for (state, times) in reach {

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::{Branch, ClientPlan, Fault, LASTING_MS, Moment, Plan, Step};
+use super::{Branch, ClientPlan, Fault, LASTING_MS, Onset, Plan, Step};
 
 /// The limit of a delay or period in the parameters of a fault.
 const MINUTE_MS: u64 = 60_000;
@@ -85,7 +85,7 @@ impl Plan {
     /// Moves both ends of each fault with a fixed time. `moved` must keep the order of times.
     pub fn move_faults(&mut self, moved: &dyn Fn(u64) -> u64) {
         for fault in &mut self.faults {
-            if let Moment::At { at_ms } = &mut fault.begins {
+            if let Onset::At { at_ms } = &mut fault.begins {
                 fault.lasts_ms = moved(*at_ms + fault.lasts_ms) - moved(*at_ms);
                 *at_ms = moved(*at_ms);
             }
@@ -126,7 +126,7 @@ impl Plan {
 
         self.search.releases.iter_mut().for_each(|release| stretch(&mut release.within_ms, MINUTE_MS));
         for fault in &mut self.faults {
-            let (Moment::At { at_ms: start } | Moment::On { plus_ms: start, .. }) = &mut fault.begins;
+            let (Onset::At { at_ms: start } | Onset::On { plus_ms: start, .. }) = &mut fault.begins;
             stretch(start, LASTING_MS);
             if fault.lasts_ms < LASTING_MS {
                 stretch(&mut fault.lasts_ms, LASTING_MS - 1);

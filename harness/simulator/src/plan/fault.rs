@@ -13,7 +13,7 @@ pub struct Fault {
     /// The seed of the fault's own randomness.
     pub seed: u64,
     /// The start of the fault.
-    pub begins: Moment,
+    pub begins: Onset,
     /// The duration, in milliseconds. A crash has none: the process restarts at once.
     pub lasts_ms: u64,
     /// The kind of fault, with its parameters.
@@ -26,7 +26,7 @@ pub const LASTING_MS: u64 = 3_600_000;
 /// The start of a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged, deny_unknown_fields, expecting = "expected `begins` with `at_ms`, or with `on`, `nth` and `plus_ms`")]
-pub enum Moment {
+pub enum Onset {
     /// At a fixed time.
     At {
         /// Milliseconds since the start of the run.
@@ -48,7 +48,7 @@ pub enum Moment {
 
 impl Fault {
     /// A fault without a duration ignores `lasts_ms`.
-    pub fn new(id: u32, seed: u64, begins: Moment, lasts_ms: u64, fault: FaultKind) -> Fault {
+    pub fn new(id: u32, seed: u64, begins: Onset, lasts_ms: u64, fault: FaultKind) -> Fault {
         Fault { id, seed, begins, lasts_ms: fault.kind().duration(lasts_ms), fault }
     }
 

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use shakedown_system::tuning::Switch;
 
 use super::change::Change;
-use super::{LASTING_MS, Moment, PlanError, invalid_at};
+use super::{LASTING_MS, Onset, PlanError, invalid_at};
 use crate::simulation::network::boundaries::Boundary;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub struct SearchSetting {
     pub tuning: Vec<Switch>,
 }
 
-/// An event for [`Moment::On`] that occurs once: at the first boundary of one kind after a time.
+/// An event for [`Onset::On`] that occurs once: at the first boundary of one kind after a time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Trigger {
@@ -139,8 +139,8 @@ pub enum Cue {
 }
 
 impl Trigger {
-    pub fn starts(&self, begins: &Moment) -> bool {
-        matches!(begins, Moment::On { on, .. } if *on == self.name)
+    pub fn starts(&self, begins: &Onset) -> bool {
+        matches!(begins, Onset::On { on, .. } if *on == self.name)
     }
 }
 

@@ -4,7 +4,7 @@ use shakedown_system::{ModeInfo, Properties, SystemInfo};
 
 use super::{Fault, Plan};
 use crate::faults::{FaultKind, Group, Kind, LateMessage, THERE, is_of_clients};
-use crate::plan::{Machines, Moment, PlanError, Trigger, invalid_at, offered};
+use crate::plan::{Machines, Onset, PlanError, Trigger, invalid_at, offered};
 use crate::simulation::network::boundaries::Boundary;
 use crate::simulation::scheduling::choices::ChoiceKind;
 
@@ -91,7 +91,7 @@ impl Plan {
             return true;
         }
         if name == THERE {
-            return matches!(fault.begins, Moment::On { .. });
+            return matches!(fault.begins, Onset::On { .. });
         }
 
         // Clients have no process, disk or clock that a fault could target.

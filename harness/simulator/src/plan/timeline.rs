@@ -12,7 +12,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Plan;
-use crate::plan::{Moment, PlanError, Step, invalid_at};
+use crate::plan::{Onset, PlanError, Step, invalid_at};
 
 /// The budget ends no run before this number of [`Until::Write`]. A pass needs as many reads and writes.
 pub(crate) const MIN_ROUNDS: u32 = 5;
@@ -125,7 +125,7 @@ impl Plan {
         windows.insert(0, Window { from_ms: 0, to_ms: longest_ms, until: Until::Command });
 
         for fault in &mut self.faults {
-            if let Moment::At { at_ms } = &mut fault.begins {
+            if let Onset::At { at_ms } = &mut fault.begins {
                 *at_ms += longest_ms;
             }
         }

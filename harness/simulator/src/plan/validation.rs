@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use shakedown_system::{ModeInfo, SystemInfo};
 use shakedown_workloads::OpenLoad;
 
-use super::{EqualTerms, Moment, PlanError, invalid_at};
+use super::{EqualTerms, Onset, PlanError, invalid_at};
 use crate::faults::{Kind, THERE, is_of_clients};
 use crate::plan::{Fault, Plan};
 use crate::simulation::host::MAX_NODES;
@@ -108,7 +108,7 @@ impl Plan {
 
     pub fn check_trigger(&self) -> Result<(), PlanError> {
         for (at, fault) in self.faults.iter().enumerate() {
-            let begins = if let Moment::At { at_ms } = fault.begins { at_ms } else { 0 };
+            let begins = if let Onset::At { at_ms } = fault.begins { at_ms } else { 0 };
             if begins.saturating_add(fault.lasts_ms) >= self.stop_ms {
                 let problem = format!(
                     "the trigger does not end before the load: expected an end before {} ms, when the last request arrives",
@@ -145,14 +145,14 @@ impl Plan {
             return Err(invalid_at(format!("{place}.lasts_ms"), format!("found {found}, expected at most 3600000")));
         }
         match &fault.begins {
-            Moment::At { at_ms } if *at_ms > self.longest_ms() => {
+            Onset::At { at_ms } if *at_ms > self.longest_ms() => {
                 return Err(invalid_at(
                     format!("{place}.begins.at_ms"),
                     format!("found {at_ms}, expected at most {}", self.longest_ms()),
                 ));
             }
-            Moment::At { .. } => {}
-            Moment::On { on, node, nth, plus_ms } => {
+            Onset::At { .. } => {}
+            Onset::On { on, node, nth, plus_ms } => {
                 self.names(&format!("{place}.begins.node"), node.as_slice())?;
                 if on.is_empty() || *nth == 0 || *plus_ms > 3_600_000 {
                     let expected = "expected `on` with an event, `nth` from 1, `plus_ms` up to 3600000";
@@ -200,7 +200,7 @@ mod tests {
     fn a_trigger_must_end_before_the_load() {
         let trigger = |at_ms, lasts_ms| {
             let fault = FaultKind::Kill(crate::faults::Kill { nodes: vec!["n1".to_owned()] });
-            let faults = vec![Fault { id: 0, seed: 1, begins: Moment::At { at_ms }, lasts_ms, fault }];
+            let faults = vec![Fault { id: 0, seed: 1, begins: Onset::At { at_ms }, lasts_ms, fault }];
             Plan { stop_ms: 6_000, faults, ..plan() }.check_trigger().map_err(|error| error.to_string())
         };
         assert_eq!(trigger(1_500, 1_200), Ok(()));
@@ -239,7 +239,7 @@ mod tests {
             (
                 refused(|plan| {
                     let fault = FaultKind::Kill(crate::faults::Kill { nodes: vec!["n9".to_owned()] });
-                    plan.faults = vec![Fault { id: 0, seed: 1, begins: Moment::At { at_ms: 1 }, lasts_ms: 1, fault }];
+                    plan.faults = vec![Fault { id: 0, seed: 1, begins: Onset::At { at_ms: 1 }, lasts_ms: 1, fault }];
                 }),
                 "faults[0].fault: there is no node \"n9\"",
             ),

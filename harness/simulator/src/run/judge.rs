@@ -4,18 +4,18 @@
 //! not recover. Anomalies that the mode permits are reported, but do not fail the run.
 
 mod catching_up;
+mod evidence;
 mod leaders;
 mod proof;
 mod versions;
-mod worth;
 
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::transactions::NO_DEPENDENCY;
 use shakedown_checkers::{
     Anomaly, Budget, Claim, Consistency, Fingerprint, History, Level, Operation, Question, Undecided, Verdict, check,
 };
+use shakedown_record::evidence::Evidence;
 use shakedown_record::replay::ReplayCommand;
-use shakedown_record::worth::Worth;
 use shakedown_record::{
     AnomalyRecord, ClaimRecord, ExplanationRecord, FaultRecord, Marks, Outcomes, RUN_SCHEMA, RuledOut, RunRecord,
     VerdictWord,
@@ -101,7 +101,7 @@ fn record(
     let reached = |mark: &str| (mark.to_owned(), execution.reach.get(mark).copied().unwrap_or(0));
     let figures = judged.figures.iter().chain(figures).chain(&execution.figures);
     let faults = if plan.has_windows() { execution.faults.len() } else { plan.faults.len() };
-    let worth = Worth { runs: 1, faults_planned: faults as u64, ..worth::measure(plan, mode, execution) };
+    let evidence = Evidence { runs: 1, faults_planned: faults as u64, ..evidence::measure(plan, mode, execution) };
     let excluded = excluded_faults(plan, mode, execution).map(|kind| kind.name().to_owned()).collect();
     let run = plan.run_name(&plan_hash);
 
@@ -137,7 +137,7 @@ fn record(
         phases: execution.phases,
         reach: mode.properties.marks.iter().map(|(mark, _)| reached(mark)).collect(),
         messages: execution.messages,
-        worth: Some(worth),
+        evidence: Some(evidence),
         programs: None,
         marks: Marks { excluded, ..Marks::default() },
         figures: figures.map(|(name, count)| ((*name).to_owned(), *count)).collect(),

@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 use shakedown_record::FaultRecord;
 
 use crate::faults::{Cluster, DiskFault, Effect, LinkRule, Tag};
-use crate::plan::{Fault, Hit, LASTING_MS, Moment, Plan, Region};
+use crate::plan::{Fault, Hit, LASTING_MS, Onset, Plan, Region};
 use crate::simulation::host::Host;
 
 mod action;
@@ -117,8 +117,8 @@ impl ActiveFault {
     fn waiting(planned: &Fault, cluster: &Cluster) -> ActiveFault {
         ActiveFault {
             due: match planned.begins {
-                Moment::At { at_ms } => Some(at_ms),
-                Moment::On { .. } => None,
+                Onset::At { at_ms } => Some(at_ms),
+                Onset::On { .. } => None,
             },
             planned: planned.clone(),
             there: None,
@@ -171,7 +171,7 @@ impl Nemesis {
 
         let mut triggered: FxHashMap<String, Vec<usize>> = FxHashMap::default();
         for (at, fault) in faults.iter().enumerate() {
-            if let Moment::On { on, .. } = &fault.begins {
+            if let Onset::On { on, .. } = &fault.begins {
                 triggered.entry(on.clone()).or_default().push(at);
             }
         }
@@ -248,7 +248,7 @@ impl Nemesis {
         let taken_role = if event == "role" { role } else { None };
         for at in [event].into_iter().chain(taken_role).filter_map(|name| self.triggered.get(name)).flatten() {
             let fault = &mut self.faults[*at];
-            let (Moment::On { node, nth, plus_ms, .. }, None) = (&fault.planned.begins, fault.due) else { continue };
+            let (Onset::On { node, nth, plus_ms, .. }, None) = (&fault.planned.begins, fault.due) else { continue };
             let name = self.cluster.nodes.get(host);
             if node.is_none() || node.as_ref() == name {
                 fault.seen += 1;
@@ -347,7 +347,7 @@ impl Nemesis {
         for at in 0..self.faults.len() {
             let Fault { begins, lasts_ms, .. } = &self.faults[at].planned;
             let is_over = *lasts_ms == 0;
-            if matches!(begins, Moment::On { plus_ms: 0, .. }) && self.is_due(at) {
+            if matches!(begins, Onset::On { plus_ms: 0, .. }) && self.is_due(at) {
                 self.begin(at, &mut actions);
                 if is_over {
                     self.end(at, &mut actions);

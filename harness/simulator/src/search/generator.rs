@@ -14,7 +14,7 @@ use super::schedule::Turn;
 use super::swarm::pick;
 use super::{FaultSchedule, Scenario, USUAL_CLIENTS, USUAL_STOP_MS, regions};
 use crate::faults::{FaultKind, GracefulStop, Group, Kind, Tag};
-use crate::plan::{Details, Fault, LASTING_MS, Moment, Plan, Regions, ServerBuild, SystemPlan, WorkloadPlan};
+use crate::plan::{Details, Fault, LASTING_MS, Onset, Plan, Regions, ServerBuild, SystemPlan, WorkloadPlan};
 use crate::simulation::chance::Seed;
 use crate::simulation::scheduling::schedules::Schedules;
 use crate::simulation::trace::usage::Usage;
@@ -210,7 +210,7 @@ impl Generator<'_> {
         // The clients are busy then, and an open load admits faults.
         let at_ms = seed.stream("when").random_range(plan.stop_ms / 4..=plan.stop_ms / 3);
         let lasts_ms = grace.as_millis().clamp(1, LONGEST_GRACE.as_millis()) as u64;
-        plan.add_faults([Fault::new(0, seed.0, Moment::At { at_ms }, lasts_ms, fault)]);
+        plan.add_faults([Fault::new(0, seed.0, Onset::At { at_ms }, lasts_ms, fault)]);
         plan.ending.patient = true;
     }
 
@@ -235,11 +235,11 @@ impl Generator<'_> {
 /// A process can't react to SIGTERM while it is paused. Killing it then would test only the kill.
 fn add_pauses_to_grace(faults: &mut [Fault]) {
     let Some(stop) = faults.iter().position(|fault| fault.kind() == Kind::GracefulStop) else { return };
-    let Fault { begins: Moment::At { at_ms: signal_ms }, lasts_ms: grace_ms, .. } = faults[stop] else { return };
+    let Fault { begins: Onset::At { at_ms: signal_ms }, lasts_ms: grace_ms, .. } = faults[stop] else { return };
 
     let may_overlap = |pause: &&Fault| match pause.begins {
-        Moment::At { at_ms } => at_ms < signal_ms + grace_ms && signal_ms < at_ms + pause.lasts_ms,
-        Moment::On { .. } => true,
+        Onset::At { at_ms } => at_ms < signal_ms + grace_ms && signal_ms < at_ms + pause.lasts_ms,
+        Onset::On { .. } => true,
     };
     let pauses = faults.iter().filter(|fault| fault.kind() == Kind::Pause).filter(may_overlap);
     faults[stop].lasts_ms = (grace_ms + pauses.map(|pause| pause.lasts_ms).sum::<u64>()).min(LASTING_MS - 1);

@@ -20,7 +20,7 @@ use shakedown_workloads::OpenLoad;
 
 use super::{Generator, Scenario};
 use crate::faults::{FaultKind, Flag, Reconfigure, Release, Remove, Rollback, Tag, Upgrade};
-use crate::plan::{Fault, Moment, Plan};
+use crate::plan::{Fault, Onset, Plan};
 use crate::simulation::chance::Seed;
 
 /// The downtimes of a node that gets another version, in milliseconds.
@@ -214,19 +214,19 @@ pub fn faults(rollout: Rollout, setting: &Setting<'_>, first_id: u32, seed: Seed
         Some(rollout) => planner.plan(rollout, &nodes),
         None => {}
     }
-    let steps = planner.steps.into_iter().map(|(at_ms, lasts, fault)| (Moment::At { at_ms }, lasts, fault));
-    let mut steps: Vec<(Moment, u64, FaultKind)> = steps.collect();
+    let steps = planner.steps.into_iter().map(|(at_ms, lasts, fault)| (Onset::At { at_ms }, lasts, fault));
+    let mut steps: Vec<(Onset, u64, FaultKind)> = steps.collect();
     if let (Some(node), Some((begins, ..))) = (replaced, steps.first_mut()) {
         // The first upgrade follows while the replacement is still in the log.
         let plus_ms = planner.chance.random_range(0..=40);
-        *begins = Moment::On { on: IS_REPLACED.to_owned(), node: None, nth: 1, plus_ms };
+        *begins = Onset::On { on: IS_REPLACED.to_owned(), node: None, nth: 1, plus_ms };
         let at_ms = from.saturating_sub(from / 4);
-        steps.push((Moment::At { at_ms }, 40, FaultKind::Remove(Remove { nodes: vec![node] })));
+        steps.push((Onset::At { at_ms }, 40, FaultKind::Remove(Remove { nodes: vec![node] })));
     }
-    let fault = |(id, (begins, lasts_ms, fault)): (u32, (Moment, u64, FaultKind))| Fault {
+    let fault = |(id, (begins, lasts_ms, fault)): (u32, (Onset, u64, FaultKind))| Fault {
         id,
         seed: seed.below(&format!("rollout/{id}")).0,
-        begins: if let Moment::At { at_ms } = begins { Moment::At { at_ms: at_ms.min(until) } } else { begins },
+        begins: if let Onset::At { at_ms } = begins { Onset::At { at_ms: at_ms.min(until) } } else { begins },
         lasts_ms,
         fault,
     };

@@ -20,7 +20,7 @@ use shakedown_workloads::OpenLoad;
 use super::kinds::choose_mostly_first;
 use super::{Generator, Scenario};
 use crate::faults::{Draw, FaultKind, Focus, Kill, Kind, OneWay, Partition, Tag, largest_minority, one_of};
-use crate::plan::{Fault, LASTING_MS, Moment, Plan};
+use crate::plan::{Fault, LASTING_MS, Onset, Plan};
 use crate::simulation::chance::Seed;
 use script::Script;
 pub(super) use turns::Turn;
@@ -45,7 +45,7 @@ const ON_MS: u64 = 500;
 /// A fault whose targets are not chosen yet.
 struct UnaimedFault {
     kind: Kind,
-    begins: Moment,
+    begins: Onset,
     lasts_ms: u64,
     /// The target, unless it is random.
     focus: Focus,
@@ -53,7 +53,7 @@ struct UnaimedFault {
 
 impl UnaimedFault {
     fn at(kind: Kind, at_ms: u64, lasts_ms: u64) -> UnaimedFault {
-        UnaimedFault { kind, begins: Moment::At { at_ms }, lasts_ms, focus: Focus::Nobody }
+        UnaimedFault { kind, begins: Onset::At { at_ms }, lasts_ms, focus: Focus::Nobody }
     }
 
     fn aimed(self, focus: &Focus) -> UnaimedFault {
@@ -135,11 +135,11 @@ impl Generator<'_> {
         let own = seed.below("fault/lasting");
         let mut chance = own.stream("what");
         let begins = if mode.properties.moments.is_empty() || chance.random_bool(0.5) {
-            Moment::At { at_ms: chance.random_range(stop_ms / 2..=stop_ms * 3 / 4) }
+            Onset::At { at_ms: chance.random_range(stop_ms / 2..=stop_ms * 3 / 4) }
         } else {
             let on = one_of(mode.properties.moments, &mut chance);
             let nth = chance.random_range(2..=5);
-            Moment::On { on, node: None, nth, plus_ms: chance.random_range(0..=20) }
+            Onset::On { on, node: None, nth, plus_ms: chance.random_range(0..=20) }
         };
 
         let fault = match chance.random_range(0..4) {

@@ -8,7 +8,7 @@ use shakedown_workloads::OpenLoad;
 
 use super::{Generator, kinds};
 use crate::faults::{Draw, FaultKind, Focus, Injector, Kind};
-use crate::plan::{Fault, Moment, Plan};
+use crate::plan::{Fault, Onset, Plan};
 use crate::simulation::chance::Seed;
 
 /// The outages that the real services have too. None of them destroys acknowledged data.
@@ -58,7 +58,7 @@ impl Generator<'_> {
             for fault in self.outages_of(plan, name, "after-commit", &|_| Some(kind)) {
                 // Services commit at very different rates. The bound assumes one commit in 10 ms.
                 let nth = chance.random_range(0.0..(plan.stop_ms.max(20) as f64 / 10.0).ln()).exp() as u32;
-                let begins = Moment::On { on: COMMITTED.to_owned(), node: Some(name.clone()), nth, plus_ms: 0 };
+                let begins = Onset::On { on: COMMITTED.to_owned(), node: Some(name.clone()), nth, plus_ms: 0 };
                 plan.add_faults([Fault { begins, lasts_ms: fault.lasts_ms.min(50), ..fault }]);
             }
         }
@@ -88,7 +88,7 @@ impl Generator<'_> {
             let chance = &mut fault_seed.stream("what");
             let draw =
                 Draw { nodes, frail: &[], roles: &[], drift_bound: self.mode.properties.drift_bound, focus, chance };
-            faults.push(Fault::new(0, fault_seed.0, Moment::At { at_ms }, lasts_ms, kind.draw(draw)));
+            faults.push(Fault::new(0, fault_seed.0, Onset::At { at_ms }, lasts_ms, kind.draw(draw)));
         }
         faults
     }

@@ -6,7 +6,7 @@ use shakedown_system::Recovery;
 
 use super::{Generator, schedule};
 use crate::faults::{Draw, FaultKind, Focus, Kind, LateMessage, Twin};
-use crate::plan::{Fault, LASTING_MS, Moment, Plan};
+use crate::plan::{Fault, LASTING_MS, Onset, Plan};
 use crate::simulation::chance::Seed;
 
 /// The share of plans with this fault.
@@ -64,7 +64,7 @@ fn uneven(generator: &Generator, twin: &Fault) -> Vec<Fault> {
     let mut rest: Vec<String> = nodes.iter().filter(|node| !twinned.contains(node)).cloned().collect();
     let first = vec![rest.remove(chance.random_range(0..rest.len()))];
     let fault = FaultKind::Twin(Twin { nodes: twinned.clone(), first, second: Vec::new() });
-    let begins = |at_ms| Moment::At { at_ms };
+    let begins = |at_ms| Onset::At { at_ms };
     let mut faults = vec![Fault { id: 0, begins: begins(100), lasts_ms: scenario.stop_ms, fault, ..twin.clone() }];
     let mut at = chance.random_range(150..400);
     for id in 1.. {
@@ -99,7 +99,7 @@ fn fault(generator: &Generator, faults: &[Fault]) -> Option<Fault> {
     let frail = schedule::frail(nodes, mode.properties.recovery, &mut seed.stream("frail"));
     let (roles, focus, own_chance) = (mode.properties.roles, Focus::Nobody, &mut own.stream("what"));
     let draw = Draw { nodes, frail: &frail, roles, drift_bound: None, focus, chance: own_chance };
-    let begins = Moment::At { at_ms: chance.random_range(0..=scenario.stop_ms / 2) };
+    let begins = Onset::At { at_ms: chance.random_range(0..=scenario.stop_ms / 2) };
     let lasts_ms = chance.random_range(scenario.stop_ms / 4..=scenario.stop_ms);
     Some(Fault { id: 0, seed: own.0, begins, lasts_ms, fault: Kind::Twin.draw(draw) })
 }

@@ -7,7 +7,7 @@ use shakedown_record::traffic::{COMMITTED, LOCK_WAIT};
 
 use super::StandIn;
 use crate::faults::{Kind, Need, THERE};
-use crate::plan::{Fault, Moment, Plan, PlanError, ServerBuild, invalid_at};
+use crate::plan::{Fault, Onset, Plan, PlanError, ServerBuild, invalid_at};
 
 /// The event of [`ServerEvent::Stuck`].
 pub const STUCK: &str = "server-stuck";
@@ -117,9 +117,9 @@ fn version(build: Option<&ServerBuild>) -> String {
 
 fn may_hit(fault: &Fault, server: &str) -> bool {
     let follows_server = match &fault.begins {
-        Moment::On { node: Some(node), .. } => node == server,
-        Moment::On { on, .. } => [COMMITTED, LOCK_WAIT].contains(&on.as_str()),
-        Moment::At { .. } => false,
+        Onset::On { node: Some(node), .. } => node == server,
+        Onset::On { on, .. } => [COMMITTED, LOCK_WAIT].contains(&on.as_str()),
+        Onset::At { .. } => false,
     };
     fault.names().any(|target| target == server || target == THERE && follows_server)
 }

@@ -127,7 +127,7 @@ fn the_figures_of_old_records_become_fields() {
             record.figures.keys().filter(|name| name.starts_with("real-") || name.starts_with("worth-")),
         );
 
-        assert!(left.is_empty() && record.worth.is_some(), "{run}: {left:?}");
+        assert!(left.is_empty() && record.evidence.is_some(), "{run}: {left:?}");
         assert_eq!(record.is_real(), run == "real-time");
         assert_eq!(serde_json::from_value::<RunRecord>(json!(record)).unwrap(), record);
     }

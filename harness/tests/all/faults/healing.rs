@@ -6,7 +6,7 @@ use shakedown_engine::catalogue::{JudgedRun, Pairing, pair_of};
 use shakedown_results::VerdictWord;
 use shakedown_results::terminal::what_failed;
 use shakedown_simulator::faults::{FaultKind, Remove, Transfer};
-use shakedown_simulator::plan::{Fault, Moment, Plan};
+use shakedown_simulator::plan::{Fault, Onset, Plan};
 use shakedown_simulator::search::Scenario;
 use shakedown_system::SystemWithModes;
 use shakedown_systems::stores::raft_kv::{RaftKv, RaftKvClient, Reads, Settings};
@@ -21,7 +21,7 @@ const MILLISECOND: u64 = 1_000_000;
 const LONG_MS: u64 = 50_000;
 
 fn at(at_ms: u64, lasts_ms: u64, fault: FaultKind) -> Fault {
-    Fault { id: 0, seed: 0, begins: Moment::At { at_ms }, lasts_ms, fault }
+    Fault { id: 0, seed: 0, begins: Onset::At { at_ms }, lasts_ms, fault }
 }
 
 /// A plan as it is drawn with network faults.

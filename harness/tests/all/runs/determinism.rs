@@ -12,7 +12,7 @@ use shakedown_cli::built_in::pairings;
 use shakedown_engine::catalogue::{JudgedRun, Pairing, plan_text};
 use shakedown_results::VerdictWord;
 use shakedown_results::store::directory::write_lines;
-use shakedown_simulator::plan::{Fault, Moment, Plan};
+use shakedown_simulator::plan::{Fault, Onset, Plan};
 use shakedown_simulator::run::runner;
 use shakedown_simulator::search::Scenario;
 use shakedown_system::SystemWithModes;
@@ -175,7 +175,7 @@ fn removing_operations_does_not_change_the_faults() {
         // Faults that are triggered by an event, or aimed at a role, may now start at another time.
         let is_certain = |fault: &&Fault| {
             let names_nodes = fault.fault.groups().iter().all(|group| group.iter().all(|at| plan.nodes.contains(at)));
-            matches!(fault.begins, Moment::At { at_ms: ..1_000 }) && names_nodes
+            matches!(fault.begins, Onset::At { at_ms: ..1_000 }) && names_nodes
         };
         let at: Vec<u32> = plan.faults.iter().filter(is_certain).map(|fault| fault.id).collect();
         let (whole, shorter) = (pairing.run(plan).unwrap(), pairing.run(shorter).unwrap());

@@ -259,7 +259,7 @@ enum Planned {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-enum Wish {
+enum Intent {
     Acquire,
     Release,
     FinalRead,
@@ -291,7 +291,7 @@ impl Model for Exclusive {
 
 impl Workload for Locking {
     type Planned = Planned;
-    type Operation = Wish;
+    type Operation = Intent;
     type Value = ();
     type Memory = bool;
 
@@ -307,32 +307,32 @@ impl Workload for Locking {
         vec![Planned::Rest]
     }
 
-    fn resolve(planned: &Planned, holds: &bool) -> Wish {
+    fn resolve(planned: &Planned, holds: &bool) -> Intent {
         match (planned, holds) {
-            (_, true) => Wish::Release,
-            (Planned::Turn, false) => Wish::Acquire,
-            (Planned::Rest, false) => Wish::FinalRead,
+            (_, true) => Intent::Release,
+            (Planned::Turn, false) => Intent::Acquire,
+            (Planned::Rest, false) => Intent::FinalRead,
         }
     }
 
-    fn remember(holds: &mut bool, wish: &Wish, outcome: &Outcome<()>) {
-        match (wish, outcome) {
-            (Wish::Acquire, Outcome::Ok(())) => *holds = true,
-            (Wish::Release, Outcome::Ok(()) | Outcome::Info(_)) => *holds = false,
+    fn remember(holds: &mut bool, intent: &Intent, outcome: &Outcome<()>) {
+        match (intent, outcome) {
+            (Intent::Acquire, Outcome::Ok(())) => *holds = true,
+            (Intent::Release, Outcome::Ok(()) | Outcome::Info(_)) => *holds = false,
             _ => {}
         }
     }
 
-    fn invocation(wish: &Wish) -> Invocation {
-        let function = match wish {
-            Wish::Acquire => "acquire",
-            Wish::Release => "release",
-            Wish::FinalRead => "look",
+    fn invocation(intent: &Intent) -> Invocation {
+        let function = match intent {
+            Intent::Acquire => "acquire",
+            Intent::Release => "release",
+            Intent::FinalRead => "look",
         };
         Invocation { function, key: None, value: Value::Nil }
     }
 
-    fn completion(_: &Wish, (): &()) -> Value {
+    fn completion(_: &Intent, (): &()) -> Value {
         Value::Nil
     }
 
@@ -354,14 +354,14 @@ impl System for LockService {
             let mut holder: Option<(u32, u64)> = None;
             loop {
                 let (from, bytes) = socket.receive().await;
-                let (wish, number, hold): (Wish, u64, (u32, u64)) = serde_json::from_slice(&bytes)?;
-                let granted = match wish {
-                    Wish::Acquire => holder.is_none_or(|held| held == hold),
-                    Wish::Release | Wish::FinalRead => true,
+                let (intent, number, hold): (Intent, u64, (u32, u64)) = serde_json::from_slice(&bytes)?;
+                let granted = match intent {
+                    Intent::Acquire => holder.is_none_or(|held| held == hold),
+                    Intent::Release | Intent::FinalRead => true,
                 };
-                match wish {
-                    Wish::Acquire if granted => holder = Some(hold),
-                    Wish::Release if holder == Some(hold) => holder = None,
+                match intent {
+                    Intent::Acquire if granted => holder = Some(hold),
+                    Intent::Release if holder == Some(hold) => holder = None,
                     _ => {}
                 }
                 socket.send(&from, &serde_json::to_vec(&(number, granted))?);
@@ -383,13 +383,13 @@ struct LockClient {
 }
 
 impl Invoke<Locking> for LockClient {
-    async fn invoke(&mut self, wish: &Wish) -> Outcome<()> {
+    async fn invoke(&mut self, intent: &Intent) -> Outcome<()> {
         self.number += 1;
-        if *wish == Wish::Acquire {
+        if *intent == Intent::Acquire {
             self.hold = self.number;
         }
         let request =
-            serde_json::to_vec(&(wish, self.number, (self.client.number, self.hold))).expect("it can be serialized");
+            serde_json::to_vec(&(intent, self.number, (self.client.number, self.hold))).expect("it can be serialized");
         let to = Address { host: self.client.home().clone(), port: 7000 };
         for _ in 0..60 {
             self.socket.send(&to, &request);

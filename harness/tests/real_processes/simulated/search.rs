@@ -56,12 +56,12 @@ fn a_pass_says_how_hard_it_tried() {
     let Value::Object(faults) = &summary["worth"]["faults_effective"] else { panic!("{summary}") };
     assert!(faults.values().filter_map(Value::as_u64).sum::<u64>() >= 20, "{faults:?}");
 
-    let rigour = &summary["worth"]["rigour"];
+    let severity = &summary["worth"]["rigour"];
     assert!(
-        rigour["in_recovery"].as_u64() > Some(0) && rigour["longest_outage_ms"].as_u64() > Some(10_000),
-        "{rigour}"
+        severity["in_recovery"].as_u64() > Some(0) && severity["longest_outage_ms"].as_u64() > Some(10_000),
+        "{severity}"
     );
-    assert!(rigour["longest_kill_ms"].as_u64() > Some(5_000), "{rigour}");
+    assert!(severity["longest_kill_ms"].as_u64() > Some(5_000), "{severity}");
 }
 
 #[test]

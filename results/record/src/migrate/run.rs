@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::exercise::{Erasure, Exercise, TestUse};
+use crate::coverage::{Coverage, Erasure, TestUse};
+use crate::evidence::Evidence;
 use crate::programs::{Excuses, ProgramFacts, Repetitions, SecondRun, Waited};
-use crate::rigour::Rigour;
-use crate::worth::Worth;
+use crate::severity::Severity;
 use crate::{Marks, RUN_SCHEMA, RunRecord};
 
 const FIRST_SCHEMA: &str = "shakedown/run/1";
@@ -18,7 +18,7 @@ pub fn run(mut record: RunRecord) -> RunRecord {
 
     let mut figures = Figures(record.figures);
     RUN_SCHEMA.clone_into(&mut record.schema);
-    record.worth = figures.worth(record.faults as u64);
+    record.evidence = figures.evidence(record.faults as u64);
     record.programs = figures.programs().map(Box::new);
     record.marks = figures.marks();
     record.figures = figures.0;
@@ -62,8 +62,8 @@ impl Figures {
         }
     }
 
-    fn worth(&mut self, faults_planned: u64) -> Option<Worth> {
-        Some(Worth {
+    fn evidence(&mut self, faults_planned: u64) -> Option<Evidence> {
+        Some(Evidence {
             runs: 1,
             operations_planned: self.take("worth-operations-planned")?,
             operations_run: self.count("worth-operations-run"),
@@ -74,12 +74,12 @@ impl Figures {
             failovers: self.take("worth-failovers"),
             faults_at_leader: self.count("worth-faults-at-leader"),
             writes_read_back: self.take("worth-writes-read-back"),
-            rigour: self.rigour(),
+            severity: self.severity(),
         })
     }
 
-    fn rigour(&mut self) -> Option<Rigour> {
-        Some(Rigour {
+    fn severity(&mut self) -> Option<Severity> {
+        Some(Severity {
             overlaps: self.take("worth-faults-overlapping")?,
             in_recovery: self.count("worth-faults-in-recovery"),
             longest_outage_ms: self.count("worth-longest-fault-ms"),
@@ -102,7 +102,7 @@ impl Figures {
                 missed_leader: self.has("real-missed-leader"),
                 missed_service: self.has("real-missed-service"),
             },
-            exercise: self.exercise(),
+            coverage: self.coverage(),
             excuses: Excuses {
                 restarts: self.count("real-restarts"),
                 refusals: self.count("real-refusals"),
@@ -130,7 +130,7 @@ impl Figures {
         }
     }
 
-    fn exercise(&mut self) -> Exercise {
+    fn coverage(&mut self) -> Coverage {
         let mut tests: BTreeMap<String, TestUse> = BTreeMap::new();
         for (figure, count) in self.counts("worth-test-") {
             let Some((name, test)) = figure.split_once(':') else { continue };
@@ -152,6 +152,6 @@ impl Figures {
             Some(2) => Some(Erasure::Noticed),
             _ => None,
         };
-        Exercise { last_faults: self.names("worth-last-fault:"), tests, erasure, probes: None }
+        Coverage { last_faults: self.names("worth-last-fault:"), tests, erasure, probes: None }
     }
 }

@@ -3,8 +3,8 @@
 use litemap::LiteMap;
 
 use crate::page::bound;
+use crate::record::evidence::Evidence;
 use crate::record::tally::Tally;
-use crate::record::worth::Worth;
 use crate::record::{VerdictWord, kept};
 use crate::terminal::still_overloaded;
 use crate::text::{counted, grouped, visible};
@@ -91,8 +91,8 @@ impl Headline {
         notes.extend(kept::lines(tally.kept()));
         if verdict == VerdictWord::Valid && accepted == 0 {
             notes.push(bound::sentence(fewest_runs(tally)));
-            let rigour = tally.worth().into_iter().flat_map(Worth::rigour_in_words);
-            notes.extend(rigour.map(|(label, words)| format!("{label}: {words}.")));
+            let severity = tally.evidence().into_iter().flat_map(Evidence::severity_in_words);
+            notes.extend(severity.map(|(label, words)| format!("{label}: {words}.")));
         }
         // With several systems, the row of each system lists its allowed overloads.
         let is_one_system = tally.listed().windows(2).all(|runs| runs[0].system == runs[1].system);

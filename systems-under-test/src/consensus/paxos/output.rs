@@ -35,5 +35,5 @@ pub(crate) enum PaxosEvent {
     /// The state of another node replaced all values up to this slot.
     Installs(Slot),
     /// A planted defect changed the behaviour.
-    DefectBit,
+    DefectTriggered,
 }

@@ -91,12 +91,12 @@ impl<C: Command> Paxos<C> {
             return;
         }
         if !self.is_majority(nodes) {
-            out.push(Output::Tell(PaxosEvent::DefectBit));
+            out.push(Output::Tell(PaxosEvent::DefectTriggered));
         }
         let mine = self.memory.votes_after(learned);
         let others = counted.into_iter().flat_map(|promise| promise.votes.iter().cloned());
-        let (mut found, defect_bit) = self.safe_values(mine.chain(others.filter(|(slot, _)| *slot > learned)));
-        out.extend(defect_bit.then_some(Output::Tell(PaxosEvent::DefectBit)));
+        let (mut found, defect_triggered) = self.safe_values(mine.chain(others.filter(|(slot, _)| *slot > learned)));
+        out.extend(defect_triggered.then_some(Output::Tell(PaxosEvent::DefectTriggered)));
         // No value can be chosen after a change of the members before that is chosen itself.
         let change = found.iter().find(|(_, vote)| matches!(vote.value, Value::Members(_)));
         let end = change.or(found.last_key_value()).map_or(learned, |(slot, _)| *slot);
@@ -111,7 +111,7 @@ impl<C: Command> Paxos<C> {
                 }
                 None if self.bug == Some(Bug::SkipsGaps) => {
                     // Planted defect: a node that did not promise may have a vote for this slot.
-                    out.push(Output::Tell(PaxosEvent::DefectBit));
+                    out.push(Output::Tell(PaxosEvent::DefectTriggered));
                     continue;
                 }
                 None => {
@@ -128,19 +128,19 @@ impl<C: Command> Paxos<C> {
     /// one.
     fn safe_values(&self, votes: impl Iterator<Item = (Slot, Vote<C>)>) -> (BTreeMap<Slot, Vote<C>>, bool) {
         let mut highest: BTreeMap<Slot, Vote<C>> = BTreeMap::new();
-        let mut defect_bit = false;
+        let mut defect_triggered = false;
         for (slot, vote) in votes {
             match highest.get(&slot) {
                 Some(known) if known.ballot >= vote.ballot => {
                     if self.bug != Some(Bug::LastReportWins) {
                         continue;
                     }
-                    defect_bit |= known.value != vote.value;
+                    defect_triggered |= known.value != vote.value;
                 }
                 _ => {}
             }
             highest.insert(slot, vote);
         }
-        (highest, defect_bit)
+        (highest, defect_triggered)
     }
 }

@@ -112,7 +112,7 @@ impl<S: Service> Replica<S> {
             if self.bug != Some(Bug::ProposalsBelowBase) {
                 return;
             }
-            out.extend(self.is_in_window(proposal.sequence).then_some(Output::Tell(PbftEvent::DefectBit)));
+            out.extend(self.is_in_window(proposal.sequence).then_some(Output::Tell(PbftEvent::DefectTriggered)));
         }
         self.accept(proposal, out);
     }
@@ -173,7 +173,7 @@ impl<S: Service> Replica<S> {
                 return;
             }
             if prepares.values().filter(|cast| *cast == vote).count() < self.size.quorum() {
-                out.push(Output::Tell(PbftEvent::DefectBit));
+                out.push(Output::Tell(PbftEvent::DefectTriggered));
             }
             let certificate = Certificate { proposal: proposal.clone(), signers };
             out.push(Output::Write(decide::write(Record::Prepared(certificate.clone()))));

@@ -57,7 +57,7 @@ pub(crate) enum PbftEvent {
     /// The replica replaced its state by the one at this stable checkpoint.
     Restored(Sequence),
     /// A planted defect changed the behaviour.
-    DefectBit,
+    DefectTriggered,
 }
 
 /// A planted defect of the protocol. Each is checked in a single place.

@@ -66,7 +66,7 @@ impl<S: Service> Replica<S> {
         self.changes_in_a_row += 1;
         let change = self.own_change();
         if self.bug == Some(Bug::PreparedNotCarried) && self.slots.values().any(|slot| slot.prepared.is_some()) {
-            out.push(Output::Tell(PbftEvent::DefectBit));
+            out.push(Output::Tell(PbftEvent::DefectTriggered));
         }
         out.push(Output::Write(decide::write(Record::Leaves(view))));
         out.push(Output::Tell(PbftEvent::Leaves(view)));

@@ -93,5 +93,5 @@ pub enum RaftEvent {
     /// A leader lost its leadership with an uncommitted membership change.
     ChangeLeftOpen,
     /// A planted defect changed the behaviour.
-    DefectBit,
+    DefectTriggered,
 }

@@ -158,7 +158,7 @@ impl Candidate {
                     return self.lose(now, out);
                 }
                 // Planted defect: the other voters may have granted the lock to another process.
-                out.push(Output::DefectBit);
+                out.push(Output::DefectTriggered);
                 self.state = State::Holding { claim, until: now + self.hold, round };
             }
             State::Asking(Round { is_complete: false, .. })
@@ -219,7 +219,7 @@ impl Candidate {
 
         let mut until = round.sent.saturating_add(self.hold);
         if self.bug == Some(Bug::LockAfterLapse) && is_won && now >= until {
-            out.push(Output::DefectBit);
+            out.push(Output::DefectTriggered);
             until = now + self.hold;
         }
         match &mut self.state {
@@ -248,7 +248,7 @@ impl Candidate {
                 self.lose(now, out);
             }
             // Planted defect: if the claim is granted, fencing will cut off the old identifier instead of the new one.
-            State::Asking(_) if self.bug == Some(Bug::RejoinsWhileAsking) => out.push(Output::DefectBit),
+            State::Asking(_) if self.bug == Some(Bug::RejoinsWhileAsking) => out.push(Output::DefectTriggered),
             State::Asking(round) => self.withdraw(round, now, out),
             State::Idle { .. } => {}
         }

@@ -333,7 +333,7 @@ impl Server {
             Output::Acquired(token) => tracing::info!(event = "role", role = HOLDER, term = token),
             Output::Lost => tracing::info!(event = "role", role = STANDBY),
             Output::Began(token) => tracing::info!(event = "work-began", token),
-            Output::DefectBit => tracing::info!(event = "defect-bit"),
+            Output::DefectTriggered => tracing::info!(event = "defect-bit"),
         }
     }
 }

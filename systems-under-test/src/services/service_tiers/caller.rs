@@ -80,7 +80,7 @@ pub(crate) enum CallerOutput {
     /// A node with a newer version gets no further requests.
     Withdrawn(usize),
     /// A planted defect took effect.
-    DefectBit,
+    DefectTriggered,
 }
 
 /// A call that has not ended.
@@ -265,7 +265,7 @@ impl Caller {
             _ => false,
         };
         if has_bitten {
-            out.push(CallerOutput::DefectBit);
+            out.push(CallerOutput::DefectTriggered);
         }
         let Some(callee) = admitted else {
             out.push(CallerOutput::Attempt(Attempt { callee: order[0], id: None, number: call.number, request }));

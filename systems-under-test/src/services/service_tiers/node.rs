@@ -249,7 +249,7 @@ pub(crate) fn report(event: Event, below: &[Address]) {
         Event::FlagWithdrawn => tracing::info!(event = "flag-withdrawn"),
         Event::ReleaseFailed => tracing::info!(event = "release-failed"),
         Event::CanaryEnded(callee) => tracing::info!(event = "canary-ended", callee = &*below[callee].host),
-        Event::DefectBit => tracing::info!(event = "defect-bit"),
+        Event::DefectTriggered => tracing::info!(event = "defect-bit"),
     }
 }
 

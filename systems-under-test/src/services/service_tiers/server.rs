@@ -116,7 +116,7 @@ pub(crate) enum Event {
     /// The new version failed a request that the old one would have served.
     ReleaseFailed,
     /// A planted defect took effect.
-    DefectBit,
+    DefectTriggered,
 }
 
 /// A node of any tier.
@@ -328,7 +328,7 @@ impl Server {
         if self.bug == Some(Bug::BusyRestarted) && self.role == Role::Service && self.queue.oldest(now) > PROBE_LIMIT {
             // Planted defect: the health check waits in the same queue, so a busy node seems dead and is restarted.
             let lost = self.queue.clear() + self.working.len();
-            out.extend([Event::DefectBit, Event::Restarted(lost)].map(Output::Event));
+            out.extend([Event::DefectTriggered, Event::Restarted(lost)].map(Output::Event));
             self.working.clear();
             self.down_until = now + RESTART;
             self.slow_until = self.down_until + SLOW_START;
@@ -346,7 +346,7 @@ impl Server {
             self.working.insert((now + Duration::from_millis(takes.max(1)), self.begun), job);
         }
         if self.queue.has_bitten() {
-            out.push(Output::Event(Event::DefectBit));
+            out.push(Output::Event(Event::DefectTriggered));
         }
         for job in dropped {
             out.push(Output::Event(Event::Dropped));
@@ -373,7 +373,7 @@ impl Server {
         }
         if self.role == Role::Service && !request.writes {
             out.push(Output::Event(Event::CacheMiss));
-            out.extend((self.bug == Some(Bug::EmptyCaches)).then_some(Output::Event(Event::DefectBit)));
+            out.extend((self.bug == Some(Bug::EmptyCaches)).then_some(Output::Event(Event::DefectTriggered)));
         }
         self.call(out, |caller, calls| caller.begin(origin, request, now, calls));
     }
@@ -387,7 +387,7 @@ impl Server {
             match output {
                 CallerOutput::Attempt(attempt) => {
                     if self.role == Role::Service && attempt.number > 1 {
-                        out.push(Output::Event(Event::DefectBit));
+                        out.push(Output::Event(Event::DefectTriggered));
                     }
                     out.push(Output::Event(Event::Attempt(attempt)));
                     if let Some(id) = attempt.id {
@@ -405,7 +405,7 @@ impl Server {
                         self.turn_flag(false, out);
                     }
                 }
-                CallerOutput::DefectBit => out.push(Output::Event(Event::DefectBit)),
+                CallerOutput::DefectTriggered => out.push(Output::Event(Event::DefectTriggered)),
                 CallerOutput::Done(origin, request, reply) => {
                     // Only an answer in time fills the cache: the call to the database is gone by then.
                     if let (Reply::Done(_), Some(cached)) = (reply, &mut self.cached) {

@@ -220,7 +220,7 @@ impl BftNode {
             PbftEvent::Executed(sequence, view, batch) => tracing::info!(event = "executed", sequence, view, batch),
             PbftEvent::Stable(sequence) => tracing::info!(event = "checkpoint-stable", sequence),
             PbftEvent::Restored(sequence) => tracing::info!(event = "state-fetched", sequence),
-            PbftEvent::DefectBit => tracing::info!(event = "defect-bit"),
+            PbftEvent::DefectTriggered => tracing::info!(event = "defect-bit"),
         }
     }
 }

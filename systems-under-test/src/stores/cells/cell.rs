@@ -50,7 +50,7 @@ impl Cell {
             (Cell::Register(own, held), Cell::Register(stamp, value)) if *own < stamp => {
                 decide::here();
                 if flaw == Some(Flaw::TieKeepsLocal) && own.time == stamp.time {
-                    return Joined { changed: false, defect_bit: true };
+                    return Joined { changed: false, defect_triggered: true };
                 }
                 (*own, *held) = (stamp, value);
                 joined.changed = true;
@@ -119,7 +119,7 @@ pub fn join(held: &mut Option<Cell>, other: Cell, flaw: Option<Flaw>) -> Joined 
         Some(cell) => cell.join(other, flaw),
         None => {
             *held = Some(other);
-            Joined { changed: true, defect_bit: false }
+            Joined { changed: true, defect_triggered: false }
         }
     }
 }
@@ -138,7 +138,7 @@ mod tests {
         assert!(a.join(b.clone(), None).changed && !b.join(register(5, 0, 1), None).changed);
         assert_eq!(a, b);
         let mut local = register(5, 0, 1);
-        assert!(local.join(b, Some(Flaw::TieKeepsLocal)).defect_bit);
+        assert!(local.join(b, Some(Flaw::TieKeepsLocal)).defect_triggered);
         assert_eq!(local, register(5, 0, 1));
     }
 

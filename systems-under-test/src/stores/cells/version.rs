@@ -112,7 +112,7 @@ pub struct Joined {
     /// True if the merge added information.
     pub changed: bool,
     /// True if a planted defect changed the result.
-    pub defect_bit: bool,
+    pub defect_triggered: bool,
 }
 
 /// Concurrent values, and the writes that are known to have happened.
@@ -170,7 +170,7 @@ impl<V: Clone + PartialEq> Dotted<V> {
                 continue;
             }
             if keeps_common && self.live.get(&dot).is_some_and(|own| other.live.values().any(|held| held == own)) {
-                joined.defect_bit = true;
+                joined.defect_triggered = true;
                 continue;
             }
             self.live.remove(&dot);
@@ -180,7 +180,7 @@ impl<V: Clone + PartialEq> Dotted<V> {
         for (dot, value) in other.live {
             let is_common = keeps_common && !self.live.contains_key(&dot) && mine.values().any(|held| *held == value);
             if !self.seen.has(dot) || is_common {
-                joined.defect_bit |= self.seen.has(dot);
+                joined.defect_triggered |= self.seen.has(dot);
                 joined.changed = true;
                 self.live.insert(dot, value);
             }

@@ -87,7 +87,7 @@ impl Asynchronous {
         let wall = time.wall.as_micros() as u64;
         let stamp = match self.start.policy {
             Policy::LastWriteWins if self.start.bug == Some(Bug::StampIgnoresSeen) => {
-                out.extend((wall < next).then_some(Output::Tell(Event::DefectBit)));
+                out.extend((wall < next).then_some(Output::Tell(Event::DefectTriggered)));
                 wall
             }
             Policy::LastWriteWins => wall.max(next),
@@ -111,7 +111,7 @@ impl Asynchronous {
             let (lost, kept) = if effect.wins { (other, id) } else { (id, other) };
             out.push(Output::Tell(Event::Conflict(key, lost, kept)));
         }
-        out.extend(effect.defect_bit.then_some(Output::Tell(Event::DefectBit)));
+        out.extend(effect.defect_triggered.then_some(Output::Tell(Event::DefectTriggered)));
         out.push(Output::Tell(Event::Applied(key, id)));
         out.push(Output::Write(decide::write(Record::Write(node, write))));
         self.report_at.get_or_insert(now + REPORT);
@@ -127,7 +127,7 @@ impl Asynchronous {
                 (is_ready || self.start.bug == Some(Bug::DependencyIgnored)).then_some((next, is_ready))
             });
             let Some((next, is_ready)) = next else { return };
-            out.extend((!is_ready).then_some(Output::Tell(Event::DefectBit)));
+            out.extend((!is_ready).then_some(Output::Tell(Event::DefectTriggered)));
             if let Some(write) = self.held_back.remove(&next) {
                 self.apply(next.0, write, now, out);
             }
@@ -175,7 +175,7 @@ impl Asynchronous {
                     // The checkpoint already includes this write.
                     if self.start.bug == Some(Bug::DeltaReplayed) && matches!(write.update, Update::Count(_)) {
                         self.values.apply(node, &write, None);
-                        out.extend([Event::DefectBit, Event::AppliedAgain(write.key, id)].map(Output::Tell));
+                        out.extend([Event::DefectTriggered, Event::AppliedAgain(write.key, id)].map(Output::Tell));
                     }
                     return;
                 }
@@ -349,7 +349,7 @@ mod tests {
             let mut out = Vec::new();
             nodes[2].receive(1, sent(&second, 2), at(4), &mut out);
             assert_eq!(value(&nodes[2]), shown);
-            assert_eq!(out.contains(&Output::Tell(Event::DefectBit)), bug.is_some());
+            assert_eq!(out.contains(&Output::Tell(Event::DefectTriggered)), bug.is_some());
             nodes[2].receive(0, sent(&first, 2), at(5), &mut out);
             assert_eq!(value(&nodes[2]), [Value::Int(2)]);
         }
@@ -415,7 +415,7 @@ mod tests {
             change(&mut nodes[0], 1, put(1), at(1_000));
             let out = change(&mut nodes[0], 2, put(2), Time { wall: Duration::from_millis(5), ..at(1_001) });
             assert_eq!(value(&nodes[0]), [Value::Int(shown)]);
-            assert_eq!(out.contains(&Output::Tell(Event::DefectBit)), bug.is_some());
+            assert_eq!(out.contains(&Output::Tell(Event::DefectTriggered)), bug.is_some());
         }
     }
 

@@ -108,7 +108,7 @@ impl Certifying {
         if self.start.bug == Some(Bug::ReadsNotCertified) && read_at < self.applied {
             // Planted defect: what was applied since the read is not a conflict.
             write_set.read_at = self.applied;
-            out.push(Output::Tell(Event::DefectBit));
+            out.push(Output::Tell(Event::DefectTriggered));
         }
         let pending = Pending { client: from.clone(), number, write_set, repeat_at: now, until: now + ATTEMPT };
         self.pending.insert(self.last, pending);

@@ -183,7 +183,7 @@ fn report(event: Event) {
         Event::Log(term, RaftEvent::Follows) => tracing::info!(event = "role", role = "follower", term),
         Event::Log(term, RaftEvent::Leads(end)) => tracing::info!(event = "role", role = "leader", term, end),
         Event::Log(..) => {}
-        Event::DefectBit => tracing::info!(event = "defect-bit"),
+        Event::DefectTriggered => tracing::info!(event = "defect-bit"),
     }
 }
 

@@ -62,7 +62,7 @@ pub(crate) enum Event {
     /// An event of the replicated log, with its term.
     Log(Term, RaftEvent),
     /// A planted defect changed the behaviour.
-    DefectBit,
+    DefectTriggered,
 }
 
 /// A primary.

@@ -35,7 +35,7 @@ pub(crate) struct Effect {
     /// True if the value shows the write.
     pub wins: bool,
     /// True if a planted defect changed the result.
-    pub defect_bit: bool,
+    pub defect_triggered: bool,
 }
 
 /// The source of dots and counts. Sets and counters remember it, so it stays the same when the node restarts.
@@ -63,12 +63,13 @@ impl Values {
             return Effect { wins: true, ..Effect::default() };
         };
         let is_concurrent = !write.after.has(held.latest) && !held.after.has(id);
-        let mut effect = Effect { concurrent: is_concurrent.then_some(held.latest), wins: true, defect_bit: false };
+        let mut effect =
+            Effect { concurrent: is_concurrent.then_some(held.latest), wins: true, defect_triggered: false };
         match (&held.cell, &write.update) {
             (Cell::Register(stamp, old), Update::Merge(Cell::Register(newer, new)))
                 if bug == Some(Bug::OneSideWins) && is_concurrent && old.is_none() != new.is_none() =>
             {
-                effect.defect_bit = newer < stamp;
+                effect.defect_triggered = newer < stamp;
                 held.cell = Cell::Register(*newer, new.clone());
             }
             (_, Update::Merge(cell)) => effect.wins = held.cell.join(cell.clone(), None).changed,
@@ -160,7 +161,7 @@ mod tests {
         let (written, deleted) = (write(0, 5, Some(1), [0, 0]), write(1, 6, None, [0, 0]));
         let after = |bug, writes: [(NodeId, &Write); 2]| {
             let mut values = Values::default();
-            let bits = writes.map(|(node, write)| values.apply(node, write, bug).defect_bit);
+            let bits = writes.map(|(node, write)| values.apply(node, write, bug).defect_triggered);
             (values.digest(), bits[1])
         };
         let (one, other) = ([(0, &written), (1, &deleted)], [(1, &deleted), (0, &written)]);

@@ -180,7 +180,7 @@ impl PaxosNode {
             PaxosEvent::FillsGap(index) => tracing::info!(event = "gap-filled", index),
             PaxosEvent::ChangesMembers => tracing::info!(event = "members-changed", voters = members()),
             PaxosEvent::Installs(index) => tracing::info!(event = "snapshot-installed", index),
-            PaxosEvent::DefectBit => tracing::info!(event = "defect-bit"),
+            PaxosEvent::DefectTriggered => tracing::info!(event = "defect-bit"),
         }
     }
 }
@@ -248,7 +248,7 @@ fn report(event: &StoreEvent) {
         StoreEvent::AnsweredFromSession => tracing::info!(event = "retry-answered-from-session"),
         StoreEvent::SnapshotTaken(index) => tracing::info!(event = "snapshot-taken", index),
         StoreEvent::Refused => tracing::info!(event = "request-refused"),
-        StoreEvent::DefectBit => tracing::info!(event = "defect-bit"),
+        StoreEvent::DefectTriggered => tracing::info!(event = "defect-bit"),
     }
 }
 

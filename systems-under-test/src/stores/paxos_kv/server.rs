@@ -48,7 +48,7 @@ pub(crate) enum StoreEvent {
     /// A request was refused because too many are pending.
     Refused,
     /// A planted defect changed the behaviour.
-    DefectBit,
+    DefectTriggered,
 }
 
 /// A node of the store.
@@ -145,7 +145,7 @@ impl Server {
         {
             // Planted defect: one of these values may have been chosen and acknowledged before.
             let value = self.machine.read(key).cloned();
-            out.push(Output::Tell(StoreEvent::DefectBit));
+            out.push(Output::Tell(StoreEvent::DefectTriggered));
             out.push(Output::Tell(StoreEvent::ReadAnswered(slot, self.applied)));
             return self.reply(client, &request, StoreAnswer::Done(value), out);
         }

@@ -248,7 +248,7 @@ impl DataNode {
             }
 
             // The replies leave only now, so the rules must judge them again.
-            report(ReplicaEvent::DefectBit);
+            report(ReplicaEvent::DefectTriggered);
             answers.acknowledgements.into_iter().for_each(report);
         }
 
@@ -301,7 +301,7 @@ fn report(event: ReplicaEvent) {
         ReplicaEvent::Waits(Waiting::Resumes) => tracing::info!(event = "replica-caught-up"),
         ReplicaEvent::ReadLocally(key, Some(value), index) => tracing::info!(event = "read-locally", key, value, index),
         ReplicaEvent::ReadLocally(key, None, index) => tracing::info!(event = "read-locally", key, index),
-        ReplicaEvent::DefectBit => tracing::info!(event = "defect-bit"),
+        ReplicaEvent::DefectTriggered => tracing::info!(event = "defect-bit"),
     }
 }
 

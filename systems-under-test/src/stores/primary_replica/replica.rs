@@ -81,7 +81,7 @@ pub(crate) enum ReplicaEvent {
     /// A node answered a read from its own state: the key, a digest of its value, and the latest applied index.
     ReadLocally(u32, Option<i64>, Index),
     /// A planted defect changed the behaviour.
-    DefectBit,
+    DefectTriggered,
 }
 
 /// A node with data.
@@ -256,7 +256,7 @@ impl Replica {
         let mut leading = Leading::new(self.me.node, self.nodes, end.index + 1, lease, now);
         leading.tuning = self.tuning;
         if self.former.take().is_some_and(|former| leading.keep_progress(&former)) {
-            out.push(Output::Tell(ReplicaEvent::DefectBit));
+            out.push(Output::Tell(ReplicaEvent::DefectTriggered));
         }
         leading.counts_witness = self.bug == Some(Bug::ArbiterCountsAsCopy);
         self.leading = Some(leading);
@@ -406,7 +406,7 @@ impl Replica {
         };
         if let Some((command, change)) = self.swapped(command) {
             self.late = Some((self.applied, command));
-            out.push(Output::Tell(ReplicaEvent::DefectBit));
+            out.push(Output::Tell(ReplicaEvent::DefectTriggered));
             return (None, Some(change));
         }
         // A session is identified by the epoch and index of its entry. The index alone could repeat that of a session

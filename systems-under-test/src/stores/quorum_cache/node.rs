@@ -207,7 +207,7 @@ fn report(host: &Host, event: CacheEvent) {
         CacheEvent::View(version, members) => tracing::info!(event = "view-changed", version, members),
         CacheEvent::HandedOver(home, key) => tracing::info!(event = "key-handed-over", home = host.name(home), key),
         CacheEvent::Refilled => tracing::info!(event = "refilled"),
-        CacheEvent::DefectBit => tracing::info!(event = "defect-bit"),
+        CacheEvent::DefectTriggered => tracing::info!(event = "defect-bit"),
     }
 }
 

@@ -61,7 +61,7 @@ pub enum Step {
     /// Report that a write was acknowledged but is missing on some replica.
     Missed,
     /// Report that a planted defect changed the behaviour.
-    DefectBit,
+    DefectTriggered,
 }
 
 /// A client's operation.

@@ -92,7 +92,7 @@ impl Replica {
         decide::here();
         let Some(held) = self.cells.get_mut(&key) else {
             self.cells.insert(key, Held::new(cell));
-            return Joined { changed: true, defect_bit: false };
+            return Joined { changed: true, defect_triggered: false };
         };
 
         if self.bug == Some(Bug::LateTombstoneWins)
@@ -103,7 +103,7 @@ impl Replica {
         {
             // Planted defect: a tombstone wins even if it is older.
             *held = Held::new(Cell::Register(value_stamp, None));
-            return Joined { changed: true, defect_bit: true };
+            return Joined { changed: true, defect_triggered: true };
         }
 
         let planted_merge_defect = self.bug.and_then(Bug::flaw);

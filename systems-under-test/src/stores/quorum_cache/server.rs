@@ -234,7 +234,7 @@ impl Server {
                 Step::Answer(answer) => self.answer(id, key, answer, out),
                 Step::Hint(home, cell) => self.keep_for(home, key, cell, time, out),
                 Step::Missed => out.push(Output::Tell(CacheEvent::WriteMissedReplica(key))),
-                Step::DefectBit => out.push(Output::Tell(CacheEvent::DefectBit)),
+                Step::DefectTriggered => out.push(Output::Tell(CacheEvent::DefectTriggered)),
             }
         }
     }
@@ -248,7 +248,7 @@ impl Server {
         // The outcome of caching is only reported to observers. The client gets the same answer in every case.
         match self.cache.fill(id, &answer) {
             Some(Fill::Lost) => out.push(Output::Tell(CacheEvent::FillLost)),
-            Some(Fill::PutLate) => out.push(Output::Tell(CacheEvent::DefectBit)),
+            Some(Fill::PutLate) => out.push(Output::Tell(CacheEvent::DefectTriggered)),
             Some(Fill::Put { evicted: true }) => out.push(Output::Tell(CacheEvent::CacheEvicted)),
             Some(Fill::Put { evicted: false }) | None => {}
         }
@@ -274,7 +274,7 @@ impl Server {
 
         if self.bug == Some(Bug::HintsInMemory) {
             // Planted defect: the hint may count towards a quorum, but a crash loses it.
-            out.push(Output::Tell(CacheEvent::DefectBit));
+            out.push(Output::Tell(CacheEvent::DefectTriggered));
         } else {
             out.push(Output::Write(decide::write(Record::Hint(home, key, merged.clone(), since))));
         }

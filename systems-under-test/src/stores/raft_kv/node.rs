@@ -341,7 +341,7 @@ impl RaftNode {
             raft::RaftEvent::DeposedInsideLease => tracing::info!(event = "deposed-inside-lease", term),
             raft::RaftEvent::OlderTermOnMajority => tracing::info!(event = "older-term-on-majority", term),
             raft::RaftEvent::ChangeLeftOpen => tracing::info!(event = "change-left-open", term),
-            raft::RaftEvent::DefectBit => tracing::info!(event = "defect-bit"),
+            raft::RaftEvent::DefectTriggered => tracing::info!(event = "defect-bit"),
         }
     }
 }
@@ -377,7 +377,7 @@ fn submit_message(
 fn refuse_version_1(bug: Option<Bug>, cx: &mut Context<RaftNode>) {
     if bug == Some(Bug::RollbackNotRefused) {
         // Planted defect: the node agrees without the mark.
-        cx.output(Needs::Nothing, Output::Tell(RaftKvEvent::DefectBit));
+        cx.output(Needs::Nothing, Output::Tell(RaftKvEvent::DefectTriggered));
     } else {
         cx.save(Save::Markers(&NEEDS_VERSION_2));
     }
@@ -385,8 +385,8 @@ fn refuse_version_1(bug: Option<Bug>, cx: &mut Context<RaftNode>) {
 
 /// Reports the state that a process has found on its disk, unless that state is empty.
 fn report_recovery(host: &Host, startup: &Startup) {
-    if startup.defect_bit {
-        report(RaftKvEvent::DefectBit);
+    if startup.defect_triggered {
+        report(RaftKvEvent::DefectTriggered);
     }
 
     let start = &startup.start;
@@ -418,7 +418,7 @@ fn report(event: RaftKvEvent) {
         RaftKvEvent::SnapshotTaken(index) => tracing::info!(event = "snapshot-taken", index),
         RaftKvEvent::Refused => tracing::info!(event = "request-refused"),
         RaftKvEvent::FeatureUsed => tracing::info!(event = "feature-used"),
-        RaftKvEvent::DefectBit => tracing::info!(event = "defect-bit"),
+        RaftKvEvent::DefectTriggered => tracing::info!(event = "defect-bit"),
     }
 }
 

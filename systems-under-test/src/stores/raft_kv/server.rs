@@ -77,7 +77,7 @@ pub enum RaftKvEvent {
     /// A leader logged an operation of version 2.
     FeatureUsed,
     /// A planted defect changed the behaviour.
-    DefectBit,
+    DefectTriggered,
 }
 
 /// A node of the store. Equal hashes mean equal states, except for future random election timeouts.
@@ -136,7 +136,7 @@ impl Server {
             // Planted defect: a late response to the previous process can match a read of this one.
             server.last_read_id = 0;
             if has_run_before {
-                out.push(Output::Tell(RaftKvEvent::DefectBit));
+                out.push(Output::Tell(RaftKvEvent::DefectTriggered));
             }
         }
 
@@ -321,7 +321,7 @@ impl Server {
         let was_replaced = proposed_in != term;
         if was_replaced && self.bug == Some(Bug::SuccessOnTermChange) {
             // Planted defect: reports success for a request that had no effect.
-            out.push(Output::Tell(RaftKvEvent::DefectBit));
+            out.push(Output::Tell(RaftKvEvent::DefectTriggered));
             return self.reply(client, &request, StoreAnswer::Done(None), out);
         }
 
@@ -335,7 +335,7 @@ impl Server {
     /// committed.
     fn fail_waiting_clients(&mut self, out: &mut Vec<Output>) {
         for Waiting { client, request, .. } in self.waiting.remove_up_to(Index::MAX) {
-            out.push(Output::Tell(RaftKvEvent::DefectBit));
+            out.push(Output::Tell(RaftKvEvent::DefectTriggered));
             self.reply(client, &request, StoreAnswer::Mismatch, out);
         }
     }
@@ -367,7 +367,7 @@ impl Server {
         // Outputs that follow the snapshot's write wait until it is durable. The event goes first, to avoid that delay.
         out.insert(first_output, Output::Tell(RaftKvEvent::SnapshotTaken(index)));
         if self.bug == Some(Bug::SessionsNotInSnapshot) {
-            out.push(Output::Tell(RaftKvEvent::DefectBit));
+            out.push(Output::Tell(RaftKvEvent::DefectTriggered));
         }
     }
 
@@ -413,8 +413,8 @@ fn report_side_effects(outcome: &Applied, out: &mut Vec<Output>) {
     if outcome.repeated {
         out.push(Output::Tell(RaftKvEvent::AnsweredFromSession));
     }
-    if outcome.defect_bit {
-        out.push(Output::Tell(RaftKvEvent::DefectBit));
+    if outcome.defect_triggered {
+        out.push(Output::Tell(RaftKvEvent::DefectTriggered));
     }
     if outcome.expired > 0 {
         out.push(Output::Tell(RaftKvEvent::SessionsExpired(outcome.expired)));

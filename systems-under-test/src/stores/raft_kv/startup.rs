@@ -30,7 +30,7 @@ pub struct Startup {
     /// data is not mistaken for a new disk.
     pub is_new: bool,
     /// True if a planted defect changed the start.
-    pub defect_bit: bool,
+    pub defect_triggered: bool,
 }
 
 impl Startup {
@@ -64,8 +64,8 @@ impl Startup {
         };
 
         // Only a planted defect lets a node that has lost its disk start as a founder.
-        let defect_bit = has_lost_its_disk && !is_joining;
-        Startup { start, is_new: is_founder, defect_bit }
+        let defect_triggered = has_lost_its_disk && !is_joining;
+        Startup { start, is_new: is_founder, defect_triggered }
     }
 
     /// True if the node starts on a new disk as one of the cluster's first members. `is_replacement` is true if the
@@ -121,9 +121,9 @@ mod tests {
             (None, true, Some(Bug::AmnesiacVotes), false, 0, true),
             (Some(kept), true, None, false, 0, false),
         ] {
-            let Startup { start, is_new: new, defect_bit } = begin(state, is_replacement, bug);
+            let Startup { start, is_new: new, defect_triggered } = begin(state, is_replacement, bug);
             assert_eq!(
-                (start.is_joining, start.state.life, new, defect_bit),
+                (start.is_joining, start.state.life, new, defect_triggered),
                 (is_joining, life, is_new, bug.is_some())
             );
             assert_eq!((start.state.term, start.state.vote), state.map_or((0, None), |kept| (kept.term, kept.vote)));

@@ -61,7 +61,7 @@ pub struct Applied {
     /// The number of sessions that expired.
     pub expired: usize,
     /// True if a planted defect changed the result.
-    pub defect_bit: bool,
+    pub defect_triggered: bool,
 }
 
 impl Machine {
@@ -102,14 +102,14 @@ impl Machine {
         let Command { session, sequence, operation, at } = command;
         self.state.clock = self.state.clock.max(*at);
         let clock = self.state.clock;
-        let (expired, defect_bit) = if self.flaw == Some(Flaw::SessionExpiryLocal) {
+        let (expired, defect_triggered) = if self.flaw == Some(Flaw::SessionExpiryLocal) {
             let right = self.ended_at(clock);
             let expired = self.expire(local);
             (expired, expired != right)
         } else {
             (self.expire(clock), false)
         };
-        let applied = Applied { expired, defect_bit, ..Applied::default() };
+        let applied = Applied { expired, defect_triggered, ..Applied::default() };
         if *operation == StoreOperation::OpenSession {
             return Applied { answer: Some(self.open(index)), ..applied };
         }
@@ -138,8 +138,8 @@ impl Machine {
         if let Some(known) = self.state.sessions.get_mut(session) {
             (known.sequence, known.answer) = (*sequence, answer.clone());
         }
-        let defect_bit = defect_bit || retried.is_some() && self.flaw == Some(Flaw::NoClientSessions);
-        Applied { answer: Some(answer), change, defect_bit, ..applied }
+        let defect_triggered = defect_triggered || retried.is_some() && self.flaw == Some(Flaw::NoClientSessions);
+        Applied { answer: Some(answer), change, defect_triggered, ..applied }
     }
 
     fn open(&mut self, index: u64) -> StoreAnswer {

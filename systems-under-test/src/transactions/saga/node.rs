@@ -206,7 +206,7 @@ fn tell_of_shard(event: shard::ShardEvent) {
         }
         shard::ShardEvent::NothingToCompensate => tracing::info!(event = "nothing-to-compensate"),
         shard::ShardEvent::CameLate => tracing::info!(event = "came-after-compensation"),
-        shard::ShardEvent::DefectBit => tracing::info!(event = "defect-bit"),
+        shard::ShardEvent::DefectTriggered => tracing::info!(event = "defect-bit"),
     }
 }
 
@@ -222,7 +222,7 @@ fn tell(event: orchestrator::OrchestratorEvent) {
         orchestrator::OrchestratorEvent::KeepsFailing(order, step) => {
             tracing::info!(event = "compensation-keeps-failing", order, step = step as u64);
         }
-        orchestrator::OrchestratorEvent::DefectBit => tracing::info!(event = "defect-bit"),
+        orchestrator::OrchestratorEvent::DefectTriggered => tracing::info!(event = "defect-bit"),
         orchestrator::OrchestratorEvent::Ended(order, true) => tracing::info!(event = "saga-completed", order),
         orchestrator::OrchestratorEvent::Ended(order, false) => tracing::info!(event = "saga-aborted", order),
     }

@@ -68,7 +68,7 @@ pub(crate) enum OrchestratorEvent {
     /// A saga ended: true if all steps are done, false if none is.
     Ended(u32, bool),
     /// A planted defect took effect.
-    DefectBit,
+    DefectTriggered,
 }
 
 /// The sagas of a node.
@@ -208,7 +208,7 @@ impl Orchestrator {
                 return self.compensation_failed(id, step, now, out);
             }
             // Planted defect: the effect of this step stays.
-            out.push(Output::Tell(OrchestratorEvent::DefectBit));
+            out.push(Output::Tell(OrchestratorEvent::DefectTriggered));
         }
         saga.waiting.remove(&step);
         saga.failures = 0;

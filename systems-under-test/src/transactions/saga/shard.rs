@@ -30,7 +30,7 @@ pub(crate) enum ShardEvent {
     /// A command arrived for a step that had already been compensated.
     CameLate,
     /// A planted defect took effect.
-    DefectBit,
+    DefectTriggered,
 }
 
 /// A step of a saga that hasn't ended.
@@ -145,7 +145,7 @@ impl Shard {
         let known = self.steps.get(&(id, step)).map(|status| status.state);
         if self.bug == Some(Bug::CompensatesEmpty) && (command, known) == (Command::Undo, None) {
             // Planted defect: nothing records that the step must not be done later.
-            events.extend([ShardEvent::NothingToCompensate, ShardEvent::DefectBit]);
+            events.extend([ShardEvent::NothingToCompensate, ShardEvent::DefectTriggered]);
             return Some((answer, Response::Done, None));
         }
         let next = next_state(command, known, refuses, events);

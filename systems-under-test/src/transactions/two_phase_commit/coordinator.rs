@@ -66,12 +66,12 @@ pub(crate) struct Coordinator {
     sessions: BTreeMap<u64, Session>,
     committed: Commits,
     /// Decisions to submit to consensus.
-    wishes: Vec<Wish>,
+    proposals: Vec<Proposal>,
 }
 
 /// A decision to submit to consensus.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Wish {
+pub(crate) struct Proposal {
     /// The transaction.
     pub id: TransactionId,
     /// The participants.
@@ -161,7 +161,7 @@ impl Coordinator {
             open: LiteMap::new(),
             sessions: BTreeMap::new(),
             committed: state.committed,
-            wishes: Vec::new(),
+            proposals: Vec::new(),
         };
 
         let mut outcomes = state.outcomes;
@@ -206,8 +206,8 @@ impl Coordinator {
     }
 
     /// Returns the decisions that this coordinator wants to propose to consensus, each only once.
-    pub(crate) fn take_wishes(&mut self) -> Vec<Wish> {
-        std::mem::take(&mut self.wishes)
+    pub(crate) fn take_proposals(&mut self) -> Vec<Proposal> {
+        std::mem::take(&mut self.proposals)
     }
 
     /// Returns true if this node is waiting for consensus on a transaction that it coordinates.
@@ -281,7 +281,7 @@ impl Coordinator {
             Stage::PreCommitting { .. } => self.send_pre_commits(id, context),
             Stage::Telling { .. } if self.bug == Some(Bug::ErrorTakenAsAck) => {
                 // Planted defect: the shard has ignored the decision, and will not be sent it again.
-                context.tell(TransactionEvent::DefectBit);
+                context.tell(TransactionEvent::DefectTriggered);
                 self.count_acknowledgement(from, id, context);
             }
             Stage::Telling { .. } => self.resend_decision(id, context),

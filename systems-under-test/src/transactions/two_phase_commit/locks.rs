@@ -267,11 +267,11 @@ mod tests {
         /// For any order of requests: conflicting locks are never held together, no transaction waits for an older one,
         /// and all transactions finish if each runnable one does.
         #[test]
-        fn all_transactions_finish(wishes in prop::collection::vec((0..12u64, 0..3u32, prop::bool::ANY), 1..60)) {
+        fn all_transactions_finish(proposals in prop::collection::vec((0..12u64, 0..3u32, prop::bool::ANY), 1..60)) {
             let mut locks = Locks::default();
             let mut waiting: BTreeSet<TransactionId> = BTreeSet::new();
             let mut live: BTreeSet<TransactionId> = BTreeSet::new();
-            for (age, key, writes) in wishes {
+            for (age, key, writes) in proposals {
                 let id = owner(age).1;
                 if waiting.contains(&id) {
                     continue;

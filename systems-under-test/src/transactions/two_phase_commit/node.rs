@@ -275,7 +275,7 @@ fn trace_event(host: &Host, event: &TransactionEvent) {
             tracing::info!(event = "terminated-without-coordinator", transaction = id.code())
         }
         TransactionEvent::TookOver(id) => tracing::info!(event = "took-over", transaction = id.code()),
-        TransactionEvent::DefectBit => tracing::info!(event = "defect-bit"),
+        TransactionEvent::DefectTriggered => tracing::info!(event = "defect-bit"),
         TransactionEvent::Raft(term, raft::RaftEvent::Follows) => {
             tracing::info!(event = "role", role = "follower", term)
         }

@@ -205,7 +205,7 @@ pub enum TransactionEvent {
     /// Another node started a Paxos ballot.
     TookOver(TransactionId),
     /// A planted defect took effect.
-    DefectBit,
+    DefectTriggered,
     /// An event of the replicated log, with its term.
     Raft(u64, raft::RaftEvent),
 }

@@ -122,7 +122,7 @@ impl Participant {
 
         if self.bug == Some(Bug::LocksLostInRecovery) {
             // Planted defect: other transactions can use the keys before the decision arrives.
-            context.tell(TransactionEvent::DefectBit);
+            context.tell(TransactionEvent::DefectTriggered);
         } else {
             for (key, mode) in &prepared.locks {
                 self.locks.restore((prepared.age, id), *key, *mode);
@@ -156,7 +156,7 @@ impl Participant {
         }
         if let Some(committed) = self.last_committed.take() {
             // Planted defect: the transaction has committed, but the checkpoint still lists it as prepared.
-            context.tell(TransactionEvent::DefectBit);
+            context.tell(TransactionEvent::DefectTriggered);
             prepared.push(committed);
         }
 

@@ -154,7 +154,7 @@ impl Acceptor {
         let mut factor = backoff::factor(backoff.failures, MAX_DOUBLINGS);
         if self.bug == Some(Bug::DuellingBallots) && factor > 1 {
             // Planted defect: with slow disks or links, each ballot ends the one before.
-            context.tell(TransactionEvent::DefectBit);
+            context.tell(TransactionEvent::DefectTriggered);
             factor = 1;
         }
 

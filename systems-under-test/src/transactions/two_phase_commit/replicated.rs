@@ -30,7 +30,7 @@ pub(crate) struct Replicated {
     /// Taken from the log itself, so that replicas with equal logs forget the same transactions.
     horizons: Horizons,
     /// This node's proposals that have no result yet.
-    proposals: BTreeMap<TransactionId, Proposal>,
+    proposals: BTreeMap<TransactionId, PendingProposal>,
     /// The results for the next call of [`Replicated::take_decided`].
     decided: Vec<(TransactionId, Option<Timestamp>)>,
     /// Nodes that have proposed a decision to this one while it leads.
@@ -41,7 +41,7 @@ pub(crate) struct Replicated {
 }
 
 #[derive(Clone, Debug, Hash)]
-struct Proposal {
+struct PendingProposal {
     decision: Decision,
     /// The time at which the proposal is next sent to the leader.
     submit_at: Duration,
@@ -80,7 +80,7 @@ impl Replicated {
 
     /// Proposes a decision on behalf of this node. The proposal is repeated until the log has a decision on the
     /// transaction, which may be another node's. [`Replicated::take_decided`] returns that decision.
-    pub(crate) fn wish(&mut self, decision: Decision, context: &mut Context) {
+    pub(crate) fn propose_locally(&mut self, decision: Decision, context: &mut Context) {
         if let Some(commit) = self.outcomes.get(&decision.id) {
             // The log has decided already, so there is nothing to propose.
             self.decided.push((decision.id, *commit));
@@ -88,7 +88,7 @@ impl Replicated {
         }
 
         // This node may propose twice, as the coordinator and as a participant. Only its first proposal is kept.
-        self.proposals.entry(decision.id).or_insert(Proposal { decision, submit_at: context.now });
+        self.proposals.entry(decision.id).or_insert(PendingProposal { decision, submit_at: context.now });
         self.submit_if_due(decision.id, context);
     }
 
@@ -166,8 +166,8 @@ impl Replicated {
             .map(|proposal| proposal.decision)
             .collect();
         for decision in due {
-            // `wish` submits the stored proposal again, unless the log has decided in the meantime.
-            self.wish(decision, context);
+            // `propose_locally` submits the stored proposal again, unless the log has decided in the meantime.
+            self.propose_locally(decision, context);
         }
     }
 

@@ -10,7 +10,7 @@ use crate::runtime::decide;
 use crate::runtime::tuning::{Retries, Tuning};
 use crate::system::Address;
 
-use super::coordinator::{Coordinator, Wish};
+use super::coordinator::{Coordinator, Proposal};
 use super::defects::Bug;
 use super::message::{Body, Decision, Epoch, Horizon, Message, NodeId, Paxos, Request, Timestamp, TransactionId};
 use super::output::{Accepted, Context, CoordinatorState, Output, Record, ShardState};
@@ -265,24 +265,24 @@ impl Server {
     }
 
     /// Collects the decisions that the coordinator and the shard want from consensus.
-    fn take_proposals(&mut self) -> Vec<Wish> {
-        let mut proposals = self.coordinator.take_wishes();
+    fn take_proposals(&mut self) -> Vec<Proposal> {
+        let mut proposals = self.coordinator.take_proposals();
         // A shard does not know the other votes, so it can only propose an abort.
         for (id, participants) in self.participant.take_unresolved() {
-            proposals.push(Wish { id, participants, commit: None });
+            proposals.push(Proposal { id, participants, commit: None });
         }
         proposals
     }
 
     /// Proposes decisions to the replicated log, and applies those that the log has made.
-    fn step_log(&mut self, proposals: Vec<Wish>) {
+    fn step_log(&mut self, proposals: Vec<Proposal>) {
         let Consensus::Log(log) = &mut self.consensus else { return };
 
-        for Wish { id, commit, .. } in proposals {
+        for Proposal { id, commit, .. } in proposals {
             // A proposal also tells the replicas which ended transactions they may forget. Only their coordinator knows
             // that, so a participant reports none.
             let horizon = if id.coordinator == self.me { self.coordinator.horizon() } else { Horizon::default() };
-            log.wish(Decision { id, commit, horizon }, &mut self.context);
+            log.propose_locally(Decision { id, commit, horizon }, &mut self.context);
         }
         if self.context.now >= log.deadline() {
             log.tick(|id| awaits_consensus(&self.participant, &self.coordinator, id), &mut self.context);
@@ -294,10 +294,10 @@ impl Server {
     }
 
     /// Starts Paxos ballots for the transactions that need a decision.
-    fn step_acceptor(&mut self, proposals: Vec<Wish>) {
+    fn step_acceptor(&mut self, proposals: Vec<Proposal>) {
         let Consensus::Votes(acceptor) = &mut self.consensus else { return };
 
-        for Wish { id, participants, .. } in proposals {
+        for Proposal { id, participants, .. } in proposals {
             acceptor.resolve(id, participants, &mut self.context);
         }
         if self.context.now >= acceptor.deadline() {

@@ -85,7 +85,7 @@ impl Timeline {
 
 /// The start or the end of a call.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Moment {
+struct CallEnd {
     time: u64,
     /// Within a tick, starts have even ranks and ends odd ones, so that operations overlap if they touch.
     rank: u32,
@@ -93,13 +93,13 @@ struct Moment {
 }
 
 /// Sorts the starts and the ends apart, because the lines of most files are in the order of one of them.
-fn in_order(calls: &[Call], ties_before: &[u32]) -> impl Iterator<Item = Moment> + use<> {
+fn in_order(calls: &[Call], ties_before: &[u32]) -> impl Iterator<Item = CallEnd> + use<> {
     let mut starts = Vec::with_capacity(calls.len());
     let mut ends = Vec::with_capacity(calls.len());
     for ((call, Call { start, end, .. }), ties) in (0..).zip(calls).zip(ties_before) {
         let rank = 2 * ties;
-        starts.push(Moment { time: *start, rank, call });
-        ends.extend(end.map(|time| Moment { time, rank: if time == *start { rank + 1 } else { 1 }, call }));
+        starts.push(CallEnd { time: *start, rank, call });
+        ends.extend(end.map(|time| CallEnd { time, rank: if time == *start { rank + 1 } else { 1 }, call }));
     }
     starts.sort_unstable();
     ends.sort_unstable();

@@ -4,16 +4,16 @@ use crate::integer::integer;
 use crate::mapping::Found;
 use crate::problem::Problem;
 use crate::records::moment::duration_of;
-use crate::records::{Cell, Moment, Times};
+use crate::records::{Cell, Times, Timestamp};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Span {
     /// Without an end, the operation never returned, so its outcome is unknown.
-    Between(Moment, Option<Moment>),
+    Between(Timestamp, Option<Timestamp>),
     /// The start, and the duration in nanoseconds.
-    From(Moment, u64),
+    From(Timestamp, u64),
     /// The end, and the duration in nanoseconds.
-    Until(Moment, u64),
+    Until(Timestamp, u64),
 }
 
 impl Span {
@@ -58,14 +58,14 @@ pub(super) fn span_of([start, end, length]: [Option<&Found<'_>>; 3], times: &mut
 }
 
 #[inline]
-fn moment(found: &Found<'_>, name: &str, are_nanoseconds: bool, times: &mut Times) -> Result<Moment, Problem> {
+fn moment(found: &Found<'_>, name: &str, are_nanoseconds: bool, times: &mut Times) -> Result<Timestamp, Problem> {
     let source = found.cell.source();
     if let Some((whole, length)) = integer(source.as_bytes())
         && length == source.len()
         && found.unit.is_none()
         && !are_nanoseconds
     {
-        return Ok(times.without_unit(Moment::Whole(whole), [found.path, name]));
+        return Ok(times.without_unit(Timestamp::Whole(whole), [found.path, name]));
     }
     if let Some(hybrid) = hybrid_moment(&found.cell) {
         return Ok(hybrid);
@@ -91,10 +91,10 @@ fn duration(found: &Found<'_>) -> Result<u64, Problem> {
 
 /// Parses a timestamp of a hybrid logical clock, `{"p":10,"l":2}`: milliseconds, and a counter that orders events within
 /// one millisecond.
-fn hybrid_moment(cell: &Cell<'_>) -> Option<Moment> {
+fn hybrid_moment(cell: &Cell<'_>) -> Option<Timestamp> {
     let parts = cell.fields()?;
     let part = |name: &str| parts.iter().find(|part| part.name == name)?.cell.text().parse::<u64>().ok();
 
     let physical = part("p")?;
-    Some(Moment::Exact(physical.checked_mul(1_000_000).unwrap_or(physical).saturating_add(part("l").unwrap_or(0))))
+    Some(Timestamp::Exact(physical.checked_mul(1_000_000).unwrap_or(physical).saturating_add(part("l").unwrap_or(0))))
 }

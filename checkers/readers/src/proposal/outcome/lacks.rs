@@ -12,7 +12,7 @@ use crate::proposal::catalogue::Leaf;
 use crate::proposal::function::{Function, Treatment};
 use crate::proposal::role::{Place, Role};
 use crate::question::{NO_ANSWER, NO_END, OMITTED, OpenQuestion, Stake, ZERO};
-use crate::records::Moment;
+use crate::records::Timestamp;
 use crate::renaming::RAW_CALL;
 use crate::words::Answer;
 
@@ -54,7 +54,7 @@ impl Evidence<'_, '_> {
                 "found an operation with an answer, but without an end: expected `end` or a duration".to_owned();
             return Err(self
                 .catalogue
-                .advised(problem, self.tree, leaves, "end", |text| Moment::of(text, None).is_some()));
+                .advised(problem, self.tree, leaves, "end", |text| Timestamp::of(text, None).is_some()));
         }
 
         let has_output =

@@ -6,7 +6,7 @@ use serde_json::Value as Json;
 use shakedown_simulator::faults::{
     CLIENTS, ClockDrift, ClockJump, Crash, FaultKind, Kill, LateMessage, Partition, Pause, Transfer, Wipe,
 };
-use shakedown_simulator::plan::{ClientPlan, Fault, LASTING_MS, Moment, Plan, Step};
+use shakedown_simulator::plan::{ClientPlan, Fault, LASTING_MS, Onset, Plan, Step};
 use shakedown_system::explored::{Explored, Party};
 use shakedown_systems::explorer::search::Found;
 use shakedown_systems::explorer::world::{Activity, InFlight, Move, World};
@@ -184,8 +184,7 @@ impl Script<'_> {
             FaultKind::Kill(Kill { nodes }) | FaultKind::Pause(Pause { nodes }) => *nodes == only,
             _ => false,
         };
-        if let Some(Fault { begins: Moment::At { at_ms }, lasts_ms, .. }) = self.faults.iter_mut().rev().find(is_meant)
-        {
+        if let Some(Fault { begins: Onset::At { at_ms }, lasts_ms, .. }) = self.faults.iter_mut().rev().find(is_meant) {
             *lasts_ms = self.now - *at_ms;
         }
     }
@@ -259,5 +258,5 @@ fn milliseconds(time: Duration) -> u64 {
 }
 
 fn fault_at(at_ms: u64, lasts_ms: u64, fault: FaultKind) -> Fault {
-    Fault { id: 0, seed: 0, begins: Moment::At { at_ms }, lasts_ms, fault }
+    Fault { id: 0, seed: 0, begins: Onset::At { at_ms }, lasts_ms, fault }
 }

@@ -6,7 +6,7 @@ use rand::RngExt;
 use serde_json::json;
 use shakedown_engine::catalogue::Pairing;
 use shakedown_simulator::faults::{ClockDrift, ClockJump, FaultKind, HALVES, Partition, Pause};
-use shakedown_simulator::plan::{Fault, Moment, Plan};
+use shakedown_simulator::plan::{Fault, Onset, Plan};
 use shakedown_simulator::search::{Profile, Scenario};
 use shakedown_simulator::simulation::chance::Seed;
 use shakedown_system::ComparedUnder;
@@ -62,7 +62,7 @@ fn of_open_load(trial: &Trial<'_>, pairing: &dyn Pairing, faults: &[&'static str
         ["pause"] => FaultKind::Pause(Pause { nodes }),
         _ => return None,
     };
-    let faults = vec![Fault { id: 0, seed, begins: Moment::At { at_ms: 20 }, lasts_ms: 900, fault }];
+    let faults = vec![Fault { id: 0, seed, begins: Onset::At { at_ms: 20 }, lasts_ms: 900, fault }];
     Some(Plan { faults, stop_ms: 1_000, ..plan })
 }
 
@@ -82,7 +82,7 @@ fn aimed_fault(trial: &Trial<'_>, plan: &Plan, kind: &str, id: u32) -> Option<Fa
         _ => trial.design.elected_role.unwrap_or(first).to_owned(),
     };
 
-    let soon = Moment::At { at_ms: plan.stop_ms / 4 };
+    let soon = Onset::At { at_ms: plan.stop_ms / 4 };
     let long = plan.stop_ms * 2 / 3;
     let (begins, lasts_ms, fault) = match (kind, mode.properties.compared_under) {
         ("partition", _) => {
@@ -92,12 +92,12 @@ fn aimed_fault(trial: &Trial<'_>, plan: &Plan, kind: &str, id: u32) -> Option<Fa
             (soon, long, FaultKind::ClockDrift(ClockDrift { nodes: vec![leader], rate: 0.2 }))
         }
         ("clock-jump", _) => (
-            Moment::At { at_ms: 0 },
+            Onset::At { at_ms: 0 },
             plan.stop_ms,
             FaultKind::ClockJump(ClockJump { nodes: vec![first.clone()], by_ms: -1_500 }),
         ),
         ("pause", ComparedUnder::Pauses { after, .. }) => {
-            let begins = Moment::On { on: after.to_owned(), node: None, nth: 2 + plan.seed as u32, plus_ms: 6 };
+            let begins = Onset::On { on: after.to_owned(), node: None, nth: 2 + plan.seed as u32, plus_ms: 6 };
             (begins, 450, FaultKind::Pause(Pause { nodes: vec![leader] }))
         }
         _ => return None,

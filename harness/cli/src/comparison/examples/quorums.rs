@@ -11,7 +11,7 @@
 use serde_json::{Value as Json, json};
 use shakedown_checkers::Level;
 use shakedown_simulator::faults::{CLIENTS, ClockJump, FaultKind, Partition};
-use shakedown_simulator::plan::{Details, EndingPlan, Fault, Moment, SearchSetting};
+use shakedown_simulator::plan::{Details, EndingPlan, Fault, Onset, SearchSetting};
 use shakedown_system::Mechanism;
 
 use super::kept::{Clients, Kept};
@@ -88,7 +88,7 @@ fn read(after_ms: u64, key: u32) -> (u64, Json) {
 
 fn slow_clock() -> Fault {
     let fault = FaultKind::ClockJump(ClockJump { nodes: names(2..=2), by_ms: -1_500 });
-    Fault { id: 0, seed: 0, begins: Moment::At { at_ms: 0 }, lasts_ms: 150, fault }
+    Fault { id: 0, seed: 0, begins: Onset::At { at_ms: 0 }, lasts_ms: 150, fault }
 }
 
 fn names(numbers: impl Iterator<Item = u32>) -> Vec<String> {
@@ -97,7 +97,7 @@ fn names(numbers: impl Iterator<Item = u32>) -> Vec<String> {
 
 fn partition(id: u32, side: Vec<String>, at_ms: u64, until_ms: u64) -> Fault {
     let fault = FaultKind::Partition(Partition { sides: vec![side] });
-    Fault { id, seed: 0, begins: Moment::At { at_ms }, lasts_ms: until_ms - at_ms, fault }
+    Fault { id, seed: 0, begins: Onset::At { at_ms }, lasts_ms: until_ms - at_ms, fault }
 }
 
 /// Separates the first nodes, which hold the write, from the other nodes and the clients.

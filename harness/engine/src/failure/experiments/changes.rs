@@ -1,7 +1,7 @@
 //! Applies a [`Change`] to the plan of a failing run.
 
 use shakedown_results::explain::explanation::Change;
-use shakedown_simulator::plan::{Branch, Moment, Plan};
+use shakedown_simulator::plan::{Branch, Onset, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 
 use crate::catalogue::{JudgedRun, Pairing};
@@ -43,5 +43,5 @@ fn has_missed_a_fault(run: &JudgedRun, failing: &JudgedRun) -> bool {
     let began = |id: u32| failing.record.applied_faults.iter().any(|fault| fault.id == id && fault.began.is_some());
     let healed_ms = run.record.phases.healed / MILLISECOND;
     let mut faults = run.plan.faults.iter().filter(|fault| began(fault.id));
-    faults.any(|fault| matches!(fault.begins, Moment::At { at_ms } if at_ms >= healed_ms))
+    faults.any(|fault| matches!(fault.begins, Onset::At { at_ms } if at_ms >= healed_ms))
 }

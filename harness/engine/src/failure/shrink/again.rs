@@ -4,7 +4,7 @@
 //! All new plans are made of the original's operations and faults, so they ask no more of the system than its test does.
 
 use rand::RngExt;
-use shakedown_simulator::plan::{Fault, Moment, Plan};
+use shakedown_simulator::plan::{Fault, Onset, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 use shakedown_simulator::search::pick;
 use shakedown_simulator::simulation::chance::Seed;
@@ -145,7 +145,7 @@ impl Search<'_> {
         let lasted_ms = self.best.record.phases.healed / MILLISECOND;
         let offset_ms = chance.random_range(0..=lasted_ms.max(whole.stop_ms / 10));
         for fault in &mut plan.faults {
-            if let Moment::At { at_ms } = &mut fault.begins {
+            if let Onset::At { at_ms } = &mut fault.begins {
                 *at_ms += offset_ms;
             }
         }

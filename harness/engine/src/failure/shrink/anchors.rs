@@ -2,7 +2,7 @@
 
 use shakedown_results::record::traffic::{CHOICES, DEFECT_MARK};
 use shakedown_simulator::faults::{Kind, Tag};
-use shakedown_simulator::plan::{Fault, LASTING_MS, Moment, Plan};
+use shakedown_simulator::plan::{Fault, LASTING_MS, Onset, Plan};
 use shakedown_simulator::run::runner::{MILLISECOND, TraceEvent};
 
 use crate::catalogue::JudgedRun;
@@ -12,9 +12,9 @@ pub(crate) const ANCHORS: usize = 3;
 
 /// Moments that equal the start of the fault in this run. Each follows another event, and the nearest ones on the
 /// fault's own nodes come first.
-pub(crate) fn anchors(run: &JudgedRun, fault: &Fault) -> Vec<Moment> {
+pub(crate) fn anchors(run: &JudgedRun, fault: &Fault) -> Vec<Onset> {
     let applied = run.record.applied_faults.iter().find(|applied| applied.id == fault.id);
-    let (Some(applied), Moment::At { .. }) = (applied, &fault.begins) else { return Vec::new() };
+    let (Some(applied), Onset::At { .. }) = (applied, &fault.begins) else { return Vec::new() };
     let began = applied.began.unwrap_or(0);
 
     let nodes = &run.record.nodes;
@@ -26,7 +26,7 @@ pub(crate) fn anchors(run: &JudgedRun, fault: &Fault) -> Vec<Moment> {
     choose(&mut chosen, on_targets, ANCHORS - 1);
     choose(&mut chosen, earlier.iter().rev(), ANCHORS);
 
-    let moment = |event: &TraceEvent| Moment::On {
+    let moment = |event: &TraceEvent| Onset::On {
         on: name(event).to_owned(),
         node: Some(nodes[event.host].clone()),
         nth: earlier.iter().filter(|other| is_repetition(other, event)).count() as u32,
@@ -61,8 +61,8 @@ fn is_repetition(one: &TraceEvent, other: &TraceEvent) -> bool {
 pub(crate) fn tied(plan: &Plan, run: &JudgedRun, anchor: usize, occurrence: impl Fn(u32) -> u32) -> Plan {
     plan.edited(|plan| {
         for fault in &mut plan.faults {
-            if let Some(Moment::On { on, node, nth, plus_ms }) = anchors(run, fault).into_iter().nth(anchor) {
-                fault.begins = Moment::On { on, node, nth: occurrence(nth), plus_ms };
+            if let Some(Onset::On { on, node, nth, plus_ms }) = anchors(run, fault).into_iter().nth(anchor) {
+                fault.begins = Onset::On { on, node, nth: occurrence(nth), plus_ms };
             }
         }
     })

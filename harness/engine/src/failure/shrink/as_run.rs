@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use shakedown_simulator::faults::{Kind, Tag};
 use shakedown_simulator::plan::edits::KeptStep;
-use shakedown_simulator::plan::{Fault, Moment, Plan};
+use shakedown_simulator::plan::{Fault, Onset, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 
 use super::Invoked;
@@ -75,12 +75,12 @@ impl JudgedRun {
                 *within_ms = span.start.saturating_sub(trigger.after_ms) + LATE_MS;
             }
 
-            fault.begins = Moment::On { on: trigger.name.clone(), node: Some(node.clone()), nth: 1, plus_ms: 0 };
+            fault.begins = Onset::On { on: trigger.name.clone(), node: Some(node.clone()), nth: 1, plus_ms: 0 };
             if !plan.search.triggers.contains(&trigger) {
                 plan.search.triggers.push(trigger);
             }
-        } else if is_triggered || matches!(fault.begins, Moment::At { .. }) {
-            fault.begins = Moment::At { at_ms: span.start };
+        } else if is_triggered || matches!(fault.begins, Onset::At { .. }) {
+            fault.begins = Onset::At { at_ms: span.start };
         }
         plan.faults.push(fault);
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use shakedown_simulator::plan::edits::{KeptStep, close_gaps};
-use shakedown_simulator::plan::{Moment, Plan};
+use shakedown_simulator::plan::{Onset, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 
 use super::Failure;
@@ -169,7 +169,7 @@ impl Candidates<'_> {
         for fault in &mut plan.faults {
             let Some(span) = self.run.span_of(fault.id) else { continue };
             fault.lasts_ms = fault.kind().duration(moved(span.end) - moved(span.start));
-            if let Moment::At { at_ms } = &mut fault.begins {
+            if let Onset::At { at_ms } = &mut fault.begins {
                 *at_ms = moved(*at_ms);
             }
         }

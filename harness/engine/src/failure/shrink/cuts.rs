@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use shakedown_simulator::faults::Tag;
 use shakedown_simulator::plan::edits::KeptStep;
-use shakedown_simulator::plan::{ClientPlan, Fault, LASTING_MS, Moment, Plan};
+use shakedown_simulator::plan::{ClientPlan, Fault, LASTING_MS, Onset, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 
 use super::{Invoked, Search, TIMINGS, invocations, timings};
@@ -118,7 +118,7 @@ impl Search<'_> {
             let mut plan = self.plan.edited(|plan| plan.remove_fault(fault.id));
             // The clients cannot finish before their pauses have passed.
             let busy_ms = plan.arrivals().max()?;
-            let is_late = |fault: &Fault| matches!(fault.begins, Moment::At { at_ms } if at_ms > busy_ms);
+            let is_late = |fault: &Fault| matches!(fault.begins, Onset::At { at_ms } if at_ms > busy_ms);
             (plan.faults.iter().any(is_late) && plan.wait_until(healed_ms)).then_some(plan)
         };
         self.take_first(self.plan.faults.iter().filter_map(without).collect());
@@ -233,7 +233,7 @@ impl Search<'_> {
 
 /// Removes the `skipped_ms` before `from_ms`, with their operations and the faults that are over by then.
 fn skip(plan: &mut Plan, times: &[Vec<Invoked>], from_ms: u64, skipped_ms: u64) {
-    plan.faults.retain(|fault| !matches!(fault.begins, Moment::At { at_ms } if at_ms + fault.lasts_ms < from_ms));
+    plan.faults.retain(|fault| !matches!(fault.begins, Onset::At { at_ms } if at_ms + fault.lasts_ms < from_ms));
     plan.move_faults(&|at_ms| at_ms.max(from_ms) - skipped_ms);
     plan.stop_ms -= skipped_ms;
     for trigger in &mut plan.search.triggers {
@@ -253,8 +253,8 @@ pub(crate) fn until(run: &JudgedRun, at_ms: u64) -> Plan {
 pub(super) fn cut_after(mut plan: Plan, invocations: &[Vec<Invoked>], at_ms: u64) -> Plan {
     plan.stop_ms = at_ms + 1;
     plan.faults.retain(|fault| match fault.begins {
-        Moment::At { at_ms: begins } => begins <= at_ms,
-        Moment::On { .. } => true,
+        Onset::At { at_ms: begins } => begins <= at_ms,
+        Onset::On { .. } => true,
     });
 
     for (client, times) in plan.clients.iter_mut().zip(invocations) {
@@ -278,7 +278,7 @@ fn removable_nodes<'p>(plan: &'p Plan, stand_ins: &[String]) -> Vec<&'p String> 
 }
 
 fn mentions(fault: &Fault, node: &String) -> bool {
-    let awaits = matches!(&fault.begins, Moment::On { node: Some(awaited), .. } if awaited == node);
+    let awaits = matches!(&fault.begins, Onset::On { node: Some(awaited), .. } if awaited == node);
     awaits || fault.names().any(|name| name == node)
 }
 

@@ -1,7 +1,7 @@
 //! The steps that write into a plan what its run has decided, so that a smaller plan does not decide otherwise.
 
 use shakedown_simulator::faults::{Group, Kind, THERE};
-use shakedown_simulator::plan::{Fault, Hit, Moment, Plan, Step};
+use shakedown_simulator::plan::{Fault, Hit, Onset, Plan, Step};
 use shakedown_simulator::run::runner::MILLISECOND;
 use shakedown_simulator::simulation::trace::tap::Depth;
 
@@ -44,7 +44,7 @@ impl Search<'_> {
             return;
         }
 
-        let follows_event = |fault: &&Fault| matches!(fault.begins, Moment::On { .. });
+        let follows_event = |fault: &&Fault| matches!(fault.begins, Onset::On { .. });
         self.try_fixed_times(&|fault| !is_within_step(fault));
         for id in self.plan.faults.iter().filter(follows_event).map(|fault| fault.id).collect::<Vec<_>>() {
             self.try_fixed_times(&|fault| fault.id == id);
@@ -122,7 +122,7 @@ impl Search<'_> {
 
 /// Returns false if the fault's event never started it.
 fn fix_time(fault: &mut Fault, run: &JudgedRun) -> bool {
-    let Moment::On { on, .. } = &fault.begins else { return true };
+    let Onset::On { on, .. } = &fault.begins else { return true };
     let applied = run.record.applied_faults.iter().find(|applied| applied.id == fault.id);
     let Some(began) = applied.and_then(|applied| applied.began) else { return false };
 
@@ -131,7 +131,7 @@ fn fix_time(fault: &mut Fault, run: &JudgedRun) -> bool {
         fault.fault = fault.fault.aimed_at(&run.plan.nodes[*node]);
     }
 
-    fault.begins = Moment::At { at_ms: began / MILLISECOND + u64::from(is_within_step(fault)) };
+    fault.begins = Onset::At { at_ms: began / MILLISECOND + u64::from(is_within_step(fault)) };
     true
 }
 
@@ -139,5 +139,5 @@ fn fix_time(fault: &mut Fault, run: &JudgedRun) -> bool {
 /// messages only at the end of a step anyway.
 fn is_within_step(fault: &Fault) -> bool {
     let is_of_links = fault.kind().group() == Group::Network && fault.kind() != Kind::Reset;
-    matches!(fault.begins, Moment::On { plus_ms: 0, .. }) && !is_of_links
+    matches!(fault.begins, Onset::On { plus_ms: 0, .. }) && !is_of_links
 }

@@ -1,7 +1,7 @@
 //! The steps that make faults milder, or merge them.
 
 use shakedown_simulator::faults::FaultKind;
-use shakedown_simulator::plan::{Details, Fault, LASTING_MS, Moment, Plan};
+use shakedown_simulator::plan::{Details, Fault, LASTING_MS, Onset, Plan};
 
 use super::{FEW_FAULTS, Search, TIMINGS, USUAL_MS};
 use crate::catalogue::Pairing;
@@ -100,7 +100,7 @@ fn merge_with_next(plan: &Plan, one: usize) -> Option<Plan> {
 
 /// A fault that covers the time and the nodes of two faults of one kind.
 fn merged(one: &Fault, other: &Fault) -> Option<Fault> {
-    let (Moment::At { at_ms: first }, Moment::At { at_ms: second }) = (&one.begins, &other.begins) else { return None };
+    let (Onset::At { at_ms: first }, Onset::At { at_ms: second }) = (&one.begins, &other.begins) else { return None };
     let mut fault = one.fault.clone();
     if fault != other.fault {
         let (nodes, more) = match (&mut fault, &other.fault) {
@@ -118,7 +118,7 @@ fn merged(one: &Fault, other: &Fault) -> Option<Fault> {
     let ends = (first + one.lasts_ms).max(second + other.lasts_ms);
     let lasts_ms = fault.kind().duration(ends - at_ms);
     // A fault that is never healed must not spread to nodes that are.
-    (lasts_ms < LASTING_MS).then_some(Fault { begins: Moment::At { at_ms }, lasts_ms, fault, ..*one })
+    (lasts_ms < LASTING_MS).then_some(Fault { begins: Onset::At { at_ms }, lasts_ms, fault, ..*one })
 }
 
 #[cfg(test)]
@@ -129,7 +129,7 @@ mod tests {
 
     fn kill(at_ms: u64, lasts_ms: u64, nodes: &[&str]) -> Fault {
         let fault = FaultKind::Kill(Kill { nodes: nodes.iter().map(|node| (*node).to_owned()).collect() });
-        Fault { id: 0, seed: 0, begins: Moment::At { at_ms }, lasts_ms, fault }
+        Fault { id: 0, seed: 0, begins: Onset::At { at_ms }, lasts_ms, fault }
     }
 
     #[test]

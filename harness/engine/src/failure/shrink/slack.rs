@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use shakedown_simulator::plan::{LASTING_MS, Moment, Plan};
+use shakedown_simulator::plan::{LASTING_MS, Onset, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 
 use super::anchors::{anchors, by_roles};
@@ -46,7 +46,7 @@ pub(crate) fn proposals(run: &JudgedRun) -> Vec<Plan> {
 
 fn widen(plan: &mut Plan, fault: usize, before_ms: u64, after_ms: u64) {
     let fault = &mut plan.faults[fault];
-    let (Moment::At { at_ms: start } | Moment::On { plus_ms: start, .. }) = &mut fault.begins;
+    let (Onset::At { at_ms: start } | Onset::On { plus_ms: start, .. }) = &mut fault.begins;
     let before_ms = before_ms.min(*start);
 
     *start -= before_ms;
@@ -66,7 +66,7 @@ fn insert_gap(plan: &mut Plan, run: &JudgedRun, from_ms: u64, gap_ms: u64) {
     for (fault, applied) in plan.faults.iter_mut().zip(&run.record.applied_faults) {
         if !is_later(applied.began) && is_later(applied.ended) && has_free_duration(fault) {
             fault.lasts_ms += gap_ms;
-        } else if let Moment::At { at_ms } = &mut fault.begins
+        } else if let Onset::At { at_ms } = &mut fault.begins
             && is_later(applied.began)
         {
             *at_ms = from_ms.max(*at_ms) + gap_ms;

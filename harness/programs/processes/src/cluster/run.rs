@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use shakedown_results::record::exercise::{Erasure, Exercise};
+use shakedown_results::record::coverage::{Coverage, Erasure};
 use shakedown_results::{FaultRecord, visible};
 use shakedown_simulator::faults::FaultKind;
 use shakedown_simulator::plan::{Plan, Step};
@@ -19,7 +19,7 @@ use super::simulation::Stop;
 use super::testbed::{ServerRun, Testbed};
 use crate::definition::Definition;
 use crate::definition::terms::Terms;
-use crate::driver::{Downtimes, Driver, Recorder, doubts, on_own_thread, rigour};
+use crate::driver::{Downtimes, Driver, Recorder, doubts, on_own_thread, severity};
 use crate::error::Error;
 use crate::protocol::session::Clients;
 use crate::protocol::values::KEY_VALUE_WORKLOADS;
@@ -87,10 +87,10 @@ pub(crate) fn execute(
         ran.doubt = ran.doubt.or(discount(plan, &mut ran.execution.faults, recorder.spoiled.take()));
         ran.doubt = ran.doubt.or_else(|| unreached_sites(plan, &ran.execution));
 
-        ran.facts.exercise = recorder.exercise.take();
+        ran.facts.coverage = recorder.coverage.take();
         if plan.has_windows() {
             if ran.facts.waited.missed_service || recorder.has_lost_load.get() {
-                ran.dropped_faults = count_dropped(&ran.execution.faults, &mut ran.facts.exercise);
+                ran.dropped_faults = count_dropped(&ran.execution.faults, &mut ran.facts.coverage);
             }
             drop_left_out(&mut ran.execution.faults);
         }
@@ -99,11 +99,11 @@ pub(crate) fn execute(
         let downtimes = if has_episodes { Downtimes::throughout() } else { recorder.downtimes.take() };
         ran.doubt = ran.doubt.or_else(|| doubts::first(&ran.execution, plan, &downtimes));
 
-        let mut rigour = rigour::measure(plan, &ran.execution.faults);
-        rigour.in_recovery = recorder.stops_in_recovery.get();
-        rigour.switches = ran.execution.programs.switches.len() as u64;
-        rigour.unswitched = recorder.unswitched.take();
-        ran.rigour = Some(rigour);
+        let mut severity = severity::measure(plan, &ran.execution.faults);
+        severity.in_recovery = recorder.stops_in_recovery.get();
+        severity.switches = ran.execution.programs.switches.len() as u64;
+        severity.unswitched = recorder.unswitched.take();
+        ran.severity = Some(severity);
         ran
     })
 }
@@ -129,7 +129,7 @@ fn judge_rounds(definition: &Definition, plan: &Plan, recorder: &Recorder) {
 }
 
 /// Tries whether the tests of a plan that has passed notice that all nodes have lost their data.
-pub(crate) fn erase_under_tests(definition: &Definition, plan: &Plan, passed: &Exercise) -> Erasure {
+pub(crate) fn erase_under_tests(definition: &Definition, plan: &Plan, passed: &Coverage) -> Erasure {
     let erasure = without_faults(definition, plan, async |servers| servers.erase_under_tests(passed).await.ok());
     erasure.unwrap_or(Erasure::Untried)
 }
@@ -160,7 +160,7 @@ fn without_faults<T: Send>(
 }
 
 /// Counts the faults after the last one that began. Those of a timeline are in the order of their times.
-fn count_dropped(faults: &[FaultRecord], exercise: &mut Exercise) -> u64 {
+fn count_dropped(faults: &[FaultRecord], coverage: &mut Coverage) -> u64 {
     let (reached, dropped) =
         faults.split_at(faults.iter().rposition(|fault| fault.began.is_some()).map_or(0, |at| at + 1));
 
@@ -168,7 +168,7 @@ fn count_dropped(faults: &[FaultRecord], exercise: &mut Exercise) -> u64 {
         let overlapping = reached
             .iter()
             .filter(|fault| fault.began.is_some() && fault.ended.is_none_or(|end| Some(end) >= last.began));
-        exercise.last_faults = overlapping.map(|fault| fault.kind.clone()).collect();
+        coverage.last_faults = overlapping.map(|fault| fault.kind.clone()).collect();
     }
     dropped.len() as u64
 }

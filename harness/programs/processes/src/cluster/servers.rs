@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
-use shakedown_results::record::exercise::{Erasure, Exercise};
+use shakedown_results::record::coverage::{Coverage, Erasure};
 use shakedown_simulator::faults::FaultKind;
 use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::nemesis::Action;
@@ -181,7 +181,7 @@ impl<'a> Servers<'a> {
     }
 
     /// Runs the tests without faults, and erases all nodes under them.
-    pub(crate) async fn erase_under_tests(&self, passed: &Exercise) -> Result<Erasure, Error> {
+    pub(crate) async fn erase_under_tests(&self, passed: &Coverage) -> Result<Erasure, Error> {
         let tester =
             self.pool.tester.as_ref().ok_or_else(|| Error::Inconclusive("the file has no tests".to_owned()))?;
         self.start_servers().await?;

@@ -22,7 +22,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use shakedown_checkers::Value;
-use shakedown_results::record::exercise::TestUse;
+use shakedown_results::record::coverage::TestUse;
 use shakedown_results::visible;
 use shakedown_simulator::plan::Plan;
 use shakedown_simulator::run::runner::{Exchanges, MILLISECOND};
@@ -138,7 +138,7 @@ impl Tester {
                 excused: (*may_fail).into(),
                 ..TestUse::default()
             };
-            recorder.exercise.borrow_mut().tests.insert(name.clone(), used);
+            recorder.coverage.borrow_mut().tests.insert(name.clone(), used);
         }
 
         Tester {
@@ -194,7 +194,7 @@ impl Tester {
 
     /// Changes the counts of a test in this run.
     fn count<T>(&self, test: &Test, change: impl FnOnce(&mut TestUse) -> T) -> T {
-        change(self.recorder.exercise.borrow_mut().tests.get_mut(&test.command.name).expect("each test has counts"))
+        change(self.recorder.coverage.borrow_mut().tests.get_mut(&test.command.name).expect("each test has counts"))
     }
 
     /// Runs the commands that precede the load.

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use shakedown_results::record::exercise::{Erasure, Exercise};
+use shakedown_results::record::coverage::{Coverage, Erasure};
 use shakedown_simulator::faults::Kind;
 use shakedown_simulator::plan::Plan;
 
@@ -48,6 +48,6 @@ pub fn execute(_: &Definition, _: &Plan, _: &Arc<dyn Clients>, _: Option<Further
     unreachable!("`check` refuses every plan")
 }
 
-pub(crate) fn erase_under_tests(_: &Definition, _: &Plan, _: &Exercise) -> Erasure {
+pub(crate) fn erase_under_tests(_: &Definition, _: &Plan, _: &Coverage) -> Erasure {
     unreachable!("`check` refuses every plan")
 }

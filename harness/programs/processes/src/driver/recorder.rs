@@ -12,7 +12,7 @@ use std::time::Duration;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{Claim, History};
 use shakedown_results::explain::diagram::Listing;
-use shakedown_results::record::exercise::Exercise;
+use shakedown_results::record::coverage::Coverage;
 use shakedown_results::record::programs::{Excuses, ProgramFacts};
 use shakedown_results::record::traffic::{Message, Traffic};
 use shakedown_results::{Messages, Phases, visible};
@@ -81,7 +81,7 @@ pub(crate) struct Recorder {
     pub exchanges: Cell<Option<Exchanges>>,
     /// See [`OfPrograms::reasons`](shakedown_simulator::run::runner::OfPrograms::reasons).
     reasons: RefCell<BTreeMap<String, String>>,
-    pub exercise: RefCell<Exercise>,
+    pub coverage: RefCell<Coverage>,
     /// True if a failure has ended the load before its time.
     pub has_lost_load: Cell<bool>,
     /// True once a program has asked for a time without faults.
@@ -171,7 +171,7 @@ impl Recorder {
             packets: Cell::default(),
             exchanges: Cell::new(None),
             reasons: RefCell::default(),
-            exercise: RefCell::default(),
+            coverage: RefCell::default(),
             has_lost_load: Cell::new(false),
             was_asked_for_calm: Cell::new(false),
             kills: vec![Cell::new(0); plan.nodes.len()],
@@ -488,7 +488,7 @@ impl Recorder {
                 ..ProgramFacts::default()
             },
             dropped_faults: 0,
-            rigour: None,
+            severity: None,
             is_cut_short: self.error.get().is_some(),
             observations: None,
             supports: self.supports.get().copied(),

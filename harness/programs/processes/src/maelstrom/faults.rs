@@ -3,7 +3,7 @@
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, RngExt};
 use shakedown_simulator::faults::{Draw, FaultKind, Focus, Kind, Partition, Ring};
-use shakedown_simulator::plan::{Fault, Moment, Plan};
+use shakedown_simulator::plan::{Fault, Onset, Plan};
 use shakedown_simulator::simulation::chance::Seed;
 
 use super::Options;
@@ -36,7 +36,7 @@ pub(crate) fn draw(options: &Options, plan: &Plan) -> Vec<Fault> {
             Kind::Partition => partition(nodes, chance),
             _ => kind.draw(Draw { nodes, frail: nodes, roles: &[], drift_bound: None, focus: Focus::Nobody, chance }),
         };
-        faults.push(Fault::new(id, seed.0, Moment::At { at_ms }, end_ms - at_ms, fault));
+        faults.push(Fault::new(id, seed.0, Onset::At { at_ms }, end_ms - at_ms, fault));
     }
     faults
 }

@@ -16,7 +16,7 @@ const ROW: usize = 16;
 pub(crate) fn svg(journal: &[Envelope], nodes: &[String]) -> String {
     let shown = &journal[..journal.len().min(MAX_MESSAGES)];
     let peers = Vec::from_iter(shown.iter().flat_map(|one| [one.sender, one.to]).collect::<BTreeSet<Peer>>());
-    let moments = Vec::from_iter(shown.iter().flat_map(moments_of).collect::<BTreeSet<Moment>>());
+    let moments = Vec::from_iter(shown.iter().flat_map(moments_of).collect::<BTreeSet<MessageEnd>>());
 
     let width = COLUMN * (peers.len() + 1);
     let height = ROW * (moments.len() + 5);
@@ -49,15 +49,15 @@ pub(crate) fn svg(journal: &[Envelope], nodes: &[String]) -> String {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Moment {
+struct MessageEnd {
     time: u64,
     message: u64,
     is_end: bool,
 }
 
-fn moments_of(message: &Envelope) -> [Moment; 2] {
-    let sent = Moment { time: message.sent, message: message.id, is_end: false };
-    [sent, Moment { time: message.arrived.unwrap_or(message.sent), is_end: true, ..sent }]
+fn moments_of(message: &Envelope) -> [MessageEnd; 2] {
+    let sent = MessageEnd { time: message.sent, message: message.id, is_end: false };
+    [sent, MessageEnd { time: message.arrived.unwrap_or(message.sent), is_end: true, ..sent }]
 }
 
 fn column(peers: &[Peer], peer: Peer) -> usize {

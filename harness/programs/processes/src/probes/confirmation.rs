@@ -57,7 +57,7 @@ pub(crate) fn run(lab: &Lab<'_>, plan: Plan, mode: &ModeInfo) -> JudgedRun {
         Verdict::Holds => ran.execution.judged_inside.push(claim),
         Verdict::Remark(remark) => {
             ran.execution.judged_inside.push(claim);
-            ran.facts.exercise.probes = Some(Probing { remarks: [remark].into(), ..Probing::default() });
+            ran.facts.coverage.probes = Some(Probing { remarks: [remark].into(), ..Probing::default() });
         }
         Verdict::Unjudged(reason) => _ = ran.doubt.get_or_insert(reason),
         Verdict::Fails { anomaly, sentence } => {

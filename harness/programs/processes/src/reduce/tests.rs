@@ -7,7 +7,7 @@ use shakedown_checkers::history::HistoryBuilder;
 use shakedown_engine::catalogue::Purpose;
 use shakedown_results::{FaultRecord, Phases};
 use shakedown_simulator::faults::Kind;
-use shakedown_simulator::plan::{ClientPlan, Moment, Plan, PlanError, Step};
+use shakedown_simulator::plan::{ClientPlan, Onset, Plan, PlanError, Step};
 use shakedown_simulator::run::clients::InvokedStep;
 use shakedown_simulator::run::judge::judge_by;
 use shakedown_simulator::run::nemesis::Nemesis;
@@ -39,7 +39,7 @@ fn has_cause(plan: &Plan) -> bool {
 fn punctual_faults(plan: &Plan) -> Vec<FaultRecord> {
     let mut records = Nemesis::of(plan).records();
     for (record, fault) in records.iter_mut().zip(&plan.faults) {
-        let Moment::At { at_ms } = fault.begins else { continue };
+        let Onset::At { at_ms } = fault.begins else { continue };
         record.began = Some(at_ms * MILLISECOND);
         record.ended = Some((at_ms + fault.lasts_ms) * MILLISECOND);
     }

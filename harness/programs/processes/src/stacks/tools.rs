@@ -89,7 +89,7 @@ fn tools_for(executable: &Path) -> &'static [Tool] {
 }
 
 /// `moment` ends the title. Returns `None` for a node that is down.
-pub(crate) fn stack(stopped: &Stopped<'_>, threads: Threads, moment: &str) -> Option<Listing> {
+pub(crate) fn stack(stopped: &Stopped<'_>, threads: Threads, snapshot: &str) -> Option<Listing> {
     let last = stopped.processes().first()?;
     let is_one = threads == Threads::Last && last.thread.is_some();
     let count = if threads == Threads::All { MAX_PROCESSES.min(stopped.processes().len()) } else { 1 };
@@ -110,7 +110,7 @@ pub(crate) fn stack(stopped: &Stopped<'_>, threads: Threads, moment: &str) -> Op
     }
 
     let noun = if is_one { "stack" } else { "stacks" };
-    let title = format!("The {noun} of {} {moment}", stopped.node);
+    let title = format!("The {noun} of {} {snapshot}", stopped.node);
     Some(Listing {
         title,
         is_stack: true,

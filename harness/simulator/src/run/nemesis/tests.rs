@@ -11,7 +11,7 @@ fn nodes() -> Vec<String> {
 }
 
 fn fault(id: u32, at_ms: u64, lasts_ms: u64, fault: FaultKind) -> Fault {
-    Fault { id, seed: 7 + u64::from(id), begins: Moment::At { at_ms }, lasts_ms, fault }
+    Fault { id, seed: 7 + u64::from(id), begins: Onset::At { at_ms }, lasts_ms, fault }
 }
 
 fn names(list: &[&str]) -> Vec<String> {
@@ -88,7 +88,7 @@ fn the_delivery_of_a_message_depends_on_no_other() {
 #[test]
 fn a_fault_after_an_event_targets_the_current_leader() {
     let kill = FaultKind::Kill(Kill { nodes: names(&["leader"]) });
-    let begins = Moment::On { on: "elected".to_owned(), node: None, nth: 2, plus_ms: 5 };
+    let begins = Onset::On { on: "elected".to_owned(), node: None, nth: 2, plus_ms: 5 };
     let mut nemesis = Nemesis::new(&nodes(), false, &[Fault { begins, ..fault(0, 0, 10, kill) }]);
     for (host, term, at) in [(2, 1, 100), (4, 2, 200)] {
         nemesis.observe(host, "role", Some("leader"), Some(term), at);
@@ -103,7 +103,7 @@ fn a_fault_after_an_event_targets_the_current_leader() {
 #[test]
 fn a_fault_can_target_the_node_of_its_event() {
     let kill = FaultKind::Kill(Kill { nodes: names(&[THERE]) });
-    let begins = Moment::On { on: "snapshot-taken".to_owned(), node: None, nth: 1, plus_ms: 5 };
+    let begins = Onset::On { on: "snapshot-taken".to_owned(), node: None, nth: 1, plus_ms: 5 };
     let mut nemesis = Nemesis::new(&nodes(), false, &[Fault { begins, ..fault(0, 0, 10, kill) }]);
     nemesis.observe(4, "role", Some("leader"), Some(1), 90);
     nemesis.observe(3, "snapshot-taken", None, None, 100);
@@ -288,7 +288,7 @@ fn the_skew_of_a_fault_is_that_of_one_clock() {
 fn overlapping_graceful_stops_each_keep_their_own_grace_period() {
     let stop = |id, node, lasts_ms| {
         let fault = FaultKind::GracefulStop(GracefulStop { nodes: names(&[node]) });
-        Fault::new(id, 0, Moment::At { at_ms: 0 }, lasts_ms, fault)
+        Fault::new(id, 0, Onset::At { at_ms: 0 }, lasts_ms, fault)
     };
     let mut nemesis = Nemesis::new(&nodes(), false, &[stop(0, "n1", 50), stop(1, "n2", 20)]);
     let begun = nemesis.advance(0);

@@ -282,7 +282,7 @@ mod tests {
     use serde_json::{Value as Json, json};
 
     use super::*;
-    use crate::plan::{Fault, Moment};
+    use crate::plan::{Fault, Onset};
 
     const NEVER: u64 = u64::MAX;
 
@@ -304,7 +304,7 @@ mod tests {
             let faults = [0, 1].map(|id| Fault {
                 id,
                 seed: 1,
-                begins: Moment::At { at_ms: 100 + 200 * u64::from(id) },
+                begins: Onset::At { at_ms: 100 + 200 * u64::from(id) },
                 lasts_ms: 100,
                 fault: serde_json::from_value(self.fault.clone()).unwrap(),
             });

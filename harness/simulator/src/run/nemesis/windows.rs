@@ -11,7 +11,7 @@ use super::timetable::LEADER;
 use super::{ActiveFault, Nemesis};
 use crate::faults::{Effect, Kind, LinkRule};
 use crate::plan::change::Change;
-use crate::plan::{Aim, CallKind, ExactCall, Fault, MIN_ROUNDS, Moment, Timeline, Trigger, Until, Window};
+use crate::plan::{Aim, CallKind, ExactCall, Fault, MIN_ROUNDS, Onset, Timeline, Trigger, Until, Window};
 use crate::simulation::host::Host;
 use crate::simulation::network::boundaries::Boundary;
 
@@ -257,7 +257,7 @@ impl Nemesis {
         }
         open.has_come = true;
 
-        let end = Moment::At { at_ms: window.to_ms };
+        let end = Onset::At { at_ms: window.to_ms };
         let faults =
             self.faults.iter().filter(|fault| fault.planned.begins == end).map(|fault| fault.planned.id).collect();
 

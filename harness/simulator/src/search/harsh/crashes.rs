@@ -3,7 +3,7 @@
 
 use super::Generator;
 use crate::faults::{Kind, THERE};
-use crate::plan::{Fault, Moment, Plan, Trigger};
+use crate::plan::{Fault, Onset, Plan, Trigger};
 use crate::search::swarm::{pick, spread};
 use crate::simulation::chance::Seed;
 use crate::simulation::network::boundaries::Boundary;
@@ -18,7 +18,7 @@ impl Generator<'_> {
             let seed = Seed(plan.seed).below(&name);
             let chance = &mut seed.stream("crash");
 
-            let begins = Moment::On { on: name.clone(), node: None, nth: 1, plus_ms: pick(&[0, 0, 0, 1, 3], chance) };
+            let begins = Onset::On { on: name.clone(), node: None, nth: 1, plus_ms: pick(&[0, 0, 0, 1, 3], chance) };
             let fault = self.fault_of(&THERE.to_owned(), pick(kinds, chance), chance);
             plan.faults.push(Fault::new(id, seed.0, begins, spread(1..=10, chance), fault));
             plan.search.triggers.push(Trigger { name, after_ms, boundary: Boundary::Disk, seed: seed.0, call: None });

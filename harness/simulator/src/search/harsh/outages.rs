@@ -15,7 +15,7 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 
 use super::{Disturbance, Generator};
 use crate::faults::{Injector, Kind, Need, one_of};
-use crate::plan::{Fault, LASTING_MS, Moment, Plan};
+use crate::plan::{Fault, LASTING_MS, Onset, Plan};
 use crate::simulation::chance::Seed;
 
 /// Faults after which a process continues with what it knew before are drawn more often.
@@ -91,7 +91,7 @@ pub(crate) fn insert(generator: &Generator, plan: &mut Plan, not_before_ms: &mut
         for target in targets(generator, plan, kind, chance) {
             let id = plan.next_fault_id();
             let fault = generator.fault_of(&target, kind, chance);
-            plan.faults.push(Fault::new(id, seed.below(&id.to_string()).0, Moment::At { at_ms }, lasts_ms, fault));
+            plan.faults.push(Fault::new(id, seed.below(&id.to_string()).0, Onset::At { at_ms }, lasts_ms, fault));
         }
 
         // Connections take a while to come back.
@@ -121,7 +121,7 @@ fn lengths(most: usize, affordable_ms: u64, chance: &mut Xoshiro256PlusPlus) -> 
 fn end_faults(faults: &mut Vec<Fault>, end_ms: u64) {
     faults.retain(|fault| fault.lasts_ms < LASTING_MS);
     faults.retain_mut(|fault| match fault.begins {
-        Moment::At { at_ms } if !fault.kind().needs(Need::Signals) => {
+        Onset::At { at_ms } if !fault.kind().needs(Need::Signals) => {
             fault.lasts_ms = fault.lasts_ms.min(end_ms.saturating_sub(at_ms));
             at_ms < end_ms
         }

@@ -5,7 +5,7 @@ use rand::seq::IndexedRandom;
 
 use super::Generator;
 use crate::faults::{CLIENTS, FaultKind, Group, Kind, Tag};
-use crate::plan::{Fault, LASTING_MS, Moment, Plan};
+use crate::plan::{Fault, LASTING_MS, Onset, Plan};
 use crate::simulation::chance::Seed;
 use crate::simulation::trace::usage::Usage;
 
@@ -92,7 +92,7 @@ impl Generator<'_> {
         let at_ms = chance.random_range(self.scenario.stop_ms / 20..=self.scenario.stop_ms * 7 / 8);
         let lasts_ms = chance.random_range(SHORTEST_MS..=LONGEST_MS);
 
-        Fault::new(0, seed.0, Moment::At { at_ms }, lasts_ms, self.fault_of(node, kind, chance))
+        Fault::new(0, seed.0, Onset::At { at_ms }, lasts_ms, self.fault_of(node, kind, chance))
     }
 
     fn is_affected_by(&self, fault: &Fault, usage: Usage) -> bool {

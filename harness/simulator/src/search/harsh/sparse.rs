@@ -8,7 +8,7 @@ use shakedown_record::traffic::SHORT_WRITE;
 use super::Generator;
 use super::relevant::EVERYDAY;
 use crate::faults::{Kind, THERE, Tag};
-use crate::plan::{Fault, Moment, Plan};
+use crate::plan::{Fault, Onset, Plan};
 use crate::search::swarm::{pick, spread};
 use crate::simulation::chance::Seed;
 
@@ -54,7 +54,7 @@ impl Generator<'_> {
             let seed = seed.below(&format!("transfer/{nth}"));
             let chance = &mut seed.stream("what");
             let node = self.nodes.choose(chance).cloned();
-            let begins = Moment::On { on: SHORT_WRITE.to_owned(), node, nth, plus_ms: chance.random_range(0..=3) };
+            let begins = Onset::On { on: SHORT_WRITE.to_owned(), node, nth, plus_ms: chance.random_range(0..=3) };
             let fault = self.fault_of(&THERE.to_owned(), pick(kinds, chance), chance);
             plan.add_faults([Fault::new(0, seed.0, begins, spread(10..=200, chance), fault)]);
         }

@@ -3,7 +3,7 @@
 
 use super::{draw_machines, draw_preemptions};
 use crate::faults::Kind;
-use crate::plan::{DiskSpec, Moment, Plan, Trigger};
+use crate::plan::{DiskSpec, Onset, Plan, Trigger};
 use crate::search::pick;
 use crate::simulation::chance::Seed;
 use crate::simulation::network::boundaries::Boundary;
@@ -28,12 +28,12 @@ pub fn simulate(plan: &mut Plan) {
 /// From its planned time on, each fault waits for a boundary of the first node that it names.
 fn move_faults_to_boundaries(plan: &mut Plan) {
     for fault in &mut plan.faults {
-        let Moment::At { at_ms } = fault.begins else { continue };
+        let Onset::At { at_ms } = fault.begins else { continue };
         let name = format!("boundary-{}", fault.id + 1);
         let node = fault.names().find(|name| plan.nodes.contains(name)).cloned();
         let boundary = pick(&BOUNDARIES, &mut Seed(fault.seed).stream("boundary"));
 
-        fault.begins = Moment::On { on: name.clone(), node, nth: 1, plus_ms: 0 };
+        fault.begins = Onset::On { on: name.clone(), node, nth: 1, plus_ms: 0 };
         // The time of the nemesis is that of the last complete step.
         let after_ms = at_ms.saturating_sub(1);
         plan.search.triggers.push(Trigger { name, after_ms, boundary, seed: fault.seed, call: None });

@@ -6,7 +6,7 @@ use rand::RngExt;
 use rand_xoshiro::Xoshiro256PlusPlus;
 
 use crate::faults::FaultKind;
-use crate::plan::{Fault, LASTING_MS, Moment, Until, Window};
+use crate::plan::{Fault, LASTING_MS, Onset, Until, Window};
 use crate::simulation::chance::Seed;
 
 /// The objects are renewed between two episodes, once they have had this number of writes.
@@ -82,13 +82,13 @@ impl Script {
     pub(crate) fn begin(&mut self, fault: FaultKind) -> usize {
         let id = self.faults.len() as u32;
         let seed = self.seed.below(&format!("fault/{id}")).0;
-        self.faults.push(Fault::new(id, seed, Moment::At { at_ms: self.now_ms }, 0, fault));
+        self.faults.push(Fault::new(id, seed, Onset::At { at_ms: self.now_ms }, 0, fault));
         id as usize
     }
 
     pub(crate) fn end(&mut self, fault: usize) {
         let fault = &mut self.faults[fault];
-        let Moment::At { at_ms } = fault.begins else { unreachable!("a script has only times") };
+        let Onset::At { at_ms } = fault.begins else { unreachable!("a script has only times") };
         fault.lasts_ms = fault.kind().duration(self.now_ms - at_ms).min(LASTING_MS - 1);
     }
 

@@ -4,7 +4,7 @@ use std::ops::Range;
 use shakedown_workloads::{Counter, CounterOperation};
 
 use super::*;
-use crate::plan::{Aim, Fault, Moment, Until};
+use crate::plan::{Aim, Fault, Onset, Until};
 
 const KINDS: [Kind; 7] =
     [Kind::Kill, Kind::Pause, Kind::Partition, Kind::PowerLoss, Kind::GracefulStop, Kind::Delay, Kind::Reset];
@@ -43,7 +43,7 @@ fn plans(programs: &Programs) -> impl Iterator<Item = Plan> {
 }
 
 fn span(fault: &Fault) -> Range<u64> {
-    let Moment::At { at_ms } = fault.begins else { panic!("{fault:?}") };
+    let Onset::At { at_ms } = fault.begins else { panic!("{fault:?}") };
     at_ms..at_ms + fault.lasts_ms
 }
 

@@ -16,7 +16,7 @@ use rand::seq::SliceRandom;
 
 use super::{Bounds, Script};
 use crate::faults::{Kind, THERE, Tag, one_of};
-use crate::plan::{Fault, Hold, Moment, SearchSetting};
+use crate::plan::{Fault, Hold, Onset, SearchSetting};
 use crate::search::swarm::{Swarm, pick, spread};
 use crate::simulation::chance::Seed;
 
@@ -94,7 +94,7 @@ impl Script<'_> {
             _ => subject.to_owned(),
         };
 
-        self.origin = if waits { self.next_boundary(swarm, at_ms) } else { Moment::At { at_ms } };
+        self.origin = if waits { self.next_boundary(swarm, at_ms) } else { Onset::At { at_ms } };
         let last_ms = self.add_faults(&kinds, &subject);
         if !self.chance.random_bool(swarm.exposed) {
             return 0;
@@ -130,14 +130,14 @@ impl Script<'_> {
     }
 
     /// A new trigger, or one of the events that the system recommends.
-    fn next_boundary(&mut self, swarm: &Swarm, after_ms: u64) -> Moment {
+    fn next_boundary(&mut self, swarm: &Swarm, after_ms: u64) -> Onset {
         let mode = self.bounds.mode;
         for (events, most, share) in
             [(mode.properties.moments, 12, 0.15), (mode.properties.frequent_moments, 500, 0.05)]
         {
             if !events.is_empty() && self.chance.random_bool(share) {
                 let on = one_of(events, &mut self.chance);
-                return Moment::On { on, node: None, nth: spread(1..=most, &mut self.chance) as u32, plus_ms: 0 };
+                return Onset::On { on, node: None, nth: spread(1..=most, &mut self.chance) as u32, plus_ms: 0 };
             }
         }
 
@@ -156,11 +156,11 @@ impl Script<'_> {
 
     fn hold_writes(&mut self, plus_ms: u64, lasts_ms: u64) {
         let (on, after_ms) = match self.moment(plus_ms) {
-            Moment::At { at_ms } => (None, at_ms),
-            Moment::On { on, plus_ms, .. } if self.search.triggers.last().is_some_and(|last| last.name == on) => {
+            Onset::At { at_ms } => (None, at_ms),
+            Onset::On { on, plus_ms, .. } if self.search.triggers.last().is_some_and(|last| last.name == on) => {
                 (Some(on), plus_ms)
             }
-            Moment::On { .. } => return,
+            Onset::On { .. } => return,
         };
         self.search.holds.push(Hold { on, after_ms, lasts_ms, is_idle: self.chance.random_bool(0.25) });
     }

@@ -15,7 +15,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 
 use super::{Bounds, Script};
 use crate::faults::{Kind, THERE, Tag};
-use crate::plan::Moment;
+use crate::plan::Onset;
 use crate::search::swarm::{pick, spread};
 
 /// The faults that keep a node from its work.
@@ -50,12 +50,12 @@ fn add_chain(script: &mut Script, at_ms: u64) -> u64 {
     if script.chance.random_bool(0.6) {
         let lagging = script.any_subject();
         let lags_ms = script.chance.random_range(LEAD_MS..=chain_ms);
-        script.origin = Moment::At { at_ms };
+        script.origin = Onset::At { at_ms };
         add_stop(script, &lagging, 0, lags_ms);
     }
 
     for (nth, subject) in (0..).zip(&subjects) {
-        script.origin = Moment::At { at_ms: at_ms + nth * period_ms };
+        script.origin = Onset::At { at_ms: at_ms + nth * period_ms };
         add_command(script, subject, chain_ms - nth * period_ms);
     }
     chain_ms
@@ -77,7 +77,7 @@ fn add_command(script: &mut Script, subject: &str, rest_ms: u64) {
         }
         3 if let Some(event) = script.bounds.mode.properties.moments.choose(&mut script.chance) => {
             let nth = spread(1..=30, &mut script.chance) as u32;
-            script.origin = Moment::On { on: (*event).to_owned(), node: None, nth, plus_ms: 0 };
+            script.origin = Onset::On { on: (*event).to_owned(), node: None, nth, plus_ms: 0 };
             add_stop(script, THERE, 0, stop_ms);
         }
         _ => {

@@ -10,7 +10,7 @@ use rand::seq::IndexedRandom;
 
 use super::{Bounds, Script};
 use crate::faults::{FaultKind, Kill, Kind, LateMessage, THERE, Tag, Transfer};
-use crate::plan::{Cue, MessageRelease, Moment};
+use crate::plan::{Cue, MessageRelease, Onset};
 use crate::search::swarm::{self, pick, spread};
 use crate::simulation::network::boundaries::Boundary;
 
@@ -81,7 +81,7 @@ fn change_node(script: &mut Script, kind: Kind, target: String, at_ms: u64, hold
     let window_ms = spread(5..=LONGEST_WINDOW_MS, &mut script.chance);
     let lasts_ms = script.decisive_duration(kind);
 
-    script.origin = Moment::At { at_ms };
+    script.origin = Onset::At { at_ms };
     if kind == Kind::Transfer && nodes.contains(&target) {
         script.add(window_ms, 0, FaultKind::Transfer(Transfer { node: target.clone() }));
     } else {

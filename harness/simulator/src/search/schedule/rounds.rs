@@ -12,7 +12,7 @@ use rand::seq::SliceRandom;
 
 use super::{Bounds, Script};
 use crate::faults::{FaultKind, Kind, LateMessage, Need, OneWay, Partition};
-use crate::plan::Moment;
+use crate::plan::Onset;
 use crate::search::swarm::{self, pick, spread};
 
 /// A command is given up to this long before an edge, so that the edge interrupts it.
@@ -29,7 +29,7 @@ pub(super) fn draw(script: &mut Script) {
     let mut at_ms = first;
     while at_ms < stop {
         let lasts_ms = script.chance.random_range(mean_ms / 2..=mean_ms * 3 / 2);
-        script.origin = Moment::At { at_ms: at_ms.saturating_sub(LEAD_MS) };
+        script.origin = Onset::At { at_ms: at_ms.saturating_sub(LEAD_MS) };
         if script.chance.random_bool(cut) {
             change_network(script, lasts_ms);
         }

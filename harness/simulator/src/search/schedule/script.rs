@@ -9,7 +9,7 @@ use rand_xoshiro::Xoshiro256PlusPlus;
 
 use super::Bounds;
 use crate::faults::{FaultKind, Kind, Tag, one_of};
-use crate::plan::{Fault, Moment, SearchSetting, Trigger};
+use crate::plan::{Fault, Onset, SearchSetting, Trigger};
 use crate::search::swarm::pick;
 use crate::simulation::chance::Seed;
 use crate::simulation::network::boundaries::Boundary;
@@ -22,7 +22,7 @@ pub(crate) struct Script<'a> {
     seed: Seed,
     pub chance: Xoshiro256PlusPlus,
     /// The time or event from which the times of the next faults count.
-    pub origin: Moment,
+    pub origin: Onset,
     pub faults: Vec<Fault>,
     pub search: &'a mut SearchSetting,
 }
@@ -30,14 +30,14 @@ pub(crate) struct Script<'a> {
 impl<'a> Script<'a> {
     pub(crate) fn new(bounds: &'a Bounds<'a>, seed: Seed, search: &'a mut SearchSetting) -> Script<'a> {
         let chance = seed.stream("episodes");
-        Script { bounds, seed, chance, origin: Moment::At { at_ms: 0 }, faults: Vec::new(), search }
+        Script { bounds, seed, chance, origin: Onset::At { at_ms: 0 }, faults: Vec::new(), search }
     }
 
     /// Returns the moment at which it fires.
-    pub(crate) fn add_trigger(&mut self, after_ms: u64, boundary: Boundary, seed: u64) -> Moment {
+    pub(crate) fn add_trigger(&mut self, after_ms: u64, boundary: Boundary, seed: u64) -> Onset {
         let name = format!("boundary-{}", self.search.triggers.len() + 1);
         self.search.triggers.push(Trigger { name: name.clone(), after_ms, boundary, seed, call: None });
-        Moment::On { on: name, node: None, nth: 1, plus_ms: 0 }
+        Onset::On { on: name, node: None, nth: 1, plus_ms: 0 }
     }
 
     /// A node, or a role.
@@ -50,9 +50,9 @@ impl<'a> Script<'a> {
         }
     }
 
-    pub(crate) fn moment(&self, plus_ms: u64) -> Moment {
+    pub(crate) fn moment(&self, plus_ms: u64) -> Onset {
         let mut moment = self.origin.clone();
-        let (Moment::At { at_ms: time } | Moment::On { plus_ms: time, .. }) = &mut moment;
+        let (Onset::At { at_ms: time } | Onset::On { plus_ms: time, .. }) = &mut moment;
         *time = (*time + plus_ms).min(self.bounds.stop);
         moment
     }

@@ -112,7 +112,7 @@ impl Replica {
         let has_too_few = self.bug == Some(Bug::ArbiterCountsAsCopy) && self.answers[count - 1].index > held;
         if has_ended || has_too_few {
             // Planted defect: another primary may have been chosen, or may not get the write.
-            out.push(Output::Tell(ReplicaEvent::DefectBit));
+            out.push(Output::Tell(ReplicaEvent::DefectTriggered));
         }
         for Answer { index, client, request, answer, is_write } in self.answers.drain(..count).collect::<Vec<_>>() {
             if is_write {
@@ -131,7 +131,7 @@ impl Replica {
             let mut answer = StoreAnswer::Redirect(None);
             if self.bug == Some(Bug::CancelledWaitIsOk) && request.operation != StoreOperation::OpenSession {
                 // Planted defect: the write has too few copies, and the new primary may lack it.
-                out.push(Output::Tell(ReplicaEvent::DefectBit));
+                out.push(Output::Tell(ReplicaEvent::DefectTriggered));
                 answer = StoreAnswer::Done(None);
             }
             self.reply(client, &request, answer, out);

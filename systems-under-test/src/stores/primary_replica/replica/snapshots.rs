@@ -163,7 +163,9 @@ impl Replica {
         let base = self.log.base().index;
         match (self.policy.keeps_writes(), self.log.last_term() == self.epoch) {
             (false, true) if self.bug == Some(Bug::LatePieceInstalled) => {
-                out.extend((self.matched < piece && piece < base).then_some(Output::Tell(ReplicaEvent::DefectBit)));
+                out.extend(
+                    (self.matched < piece && piece < base).then_some(Output::Tell(ReplicaEvent::DefectTriggered)),
+                );
                 0
             }
             (false, false) => 0,

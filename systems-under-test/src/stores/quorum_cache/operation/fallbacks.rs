@@ -70,7 +70,7 @@ impl CoordinatedOperation {
             if self.bug == Some(Bug::HintsCountInStrict) && !self.is_answered {
                 // Planted defect: the hint counts as a copy, although reads with a strict quorum do not see hints.
                 holders.insert(replica);
-                out.push(Step::DefectBit);
+                out.push(Step::DefectTriggered);
             }
         }
 

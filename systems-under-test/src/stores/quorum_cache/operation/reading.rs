@@ -99,7 +99,7 @@ impl CoordinatedOperation {
         let needs_write_back = self.settings.repair == Repair::Before && !self.is_write_quorum(holders);
         if needs_write_back {
             if self.bug == Some(Bug::NoWriteBack) {
-                out.push(Step::DefectBit);
+                out.push(Step::DefectTriggered);
                 return self.answer(answer, out);
             }
             // The client gets `answer` only once a write quorum has stored the cell.
@@ -123,7 +123,7 @@ impl CoordinatedOperation {
             && first_value != newest_value
         {
             // Planted defect: combines the newest stamp with the first value received.
-            out.push(Step::DefectBit);
+            out.push(Step::DefectTriggered);
             return Cell::Register(*newest_stamp, first_value.clone());
         }
 

@@ -31,7 +31,7 @@ impl CoordinatedOperation {
                     return self.answer(CellAnswer::Refused, out);
                 }
                 // Planted defect: the value may change between the read and this write.
-                out.push(Step::DefectBit);
+                out.push(Step::DefectTriggered);
                 self.new_register(Some(new), responses, cx, out)
             }
             Change::Add(element) => add_element(cx.mint.dot(self.key), element),
@@ -58,7 +58,7 @@ impl CoordinatedOperation {
             Stamps::PastSeen => cx.wall.max(self.client_seen.max(cx.collected) + 1),
             Stamps::Quorum if self.bug == Some(Bug::StampFromClock) => {
                 // Planted defect: with a slow clock, this write loses against an earlier one.
-                out.push(Step::DefectBit);
+                out.push(Step::DefectTriggered);
                 cx.wall
             }
             Stamps::Quorum => {

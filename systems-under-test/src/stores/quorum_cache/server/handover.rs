@@ -31,7 +31,7 @@ impl Server {
     fn data_to_hand_over(&self, out: &mut Vec<Output>) -> BTreeMap<u32, Cell> {
         if self.bug == Some(Bug::HintsNotHandedOver) && !self.hints.is_empty() {
             // Planted defect: the hints stay behind, although they counted as copies.
-            out.push(Output::Tell(CacheEvent::DefectBit));
+            out.push(Output::Tell(CacheEvent::DefectTriggered));
             return self.replica.cells().map(|(key, cell)| (key, cell.clone())).collect();
         }
 
@@ -47,7 +47,7 @@ impl Server {
         if self.bug == Some(Bug::ZoneShrinksUnfilled) && next.len() >= current.len() {
             // Planted defect: the replicas that stay get the data only if the key has fewer replicas afterwards. But a
             // single zone may have fewer.
-            out.push(Output::Tell(CacheEvent::DefectBit));
+            out.push(Output::Tell(CacheEvent::DefectTriggered));
             return next.without(current);
         }
         next

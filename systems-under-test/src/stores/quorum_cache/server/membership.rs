@@ -55,7 +55,7 @@ impl Server {
         {
             // Planted defect: the next ring takes effect at once, although its replicas do not have the data yet.
             view.members = next;
-            out.push(Output::Tell(CacheEvent::DefectBit));
+            out.push(Output::Tell(CacheEvent::DefectTriggered));
         }
 
         let has_missed_a_view = view.version > self.view.version + 1;
@@ -66,7 +66,7 @@ impl Server {
         let holds_copies = self.view.members.contains(&self.me) && self.replica.cells().next().is_some();
         if self.bug == Some(Bug::MissedViewDiscards) && has_missed_a_view && holds_copies && !self.is_refilling() {
             // Planted defect: the node takes its data for outdated, although it may hold one of the last copies.
-            out.push(Output::Tell(CacheEvent::DefectBit));
+            out.push(Output::Tell(CacheEvent::DefectTriggered));
             self.discard_data(out);
         }
 
@@ -100,7 +100,7 @@ impl Server {
         for (home, key, cell) in outdated {
             if self.bug == Some(Bug::HintsNotHandedOver) {
                 // Planted defect: the hint is dropped, although it counted as a copy.
-                out.push(Output::Tell(CacheEvent::DefectBit));
+                out.push(Output::Tell(CacheEvent::DefectTriggered));
             } else {
                 self.keep_for_replicas(key, &cell, time, out);
             }
@@ -144,7 +144,7 @@ impl Server {
 
             if self.bug == Some(defect) {
                 // Planted defect: responses from the old ring, or from a lost disk, still count towards a quorum.
-                out.push(Output::Tell(CacheEvent::DefectBit));
+                out.push(Output::Tell(CacheEvent::DefectTriggered));
             } else {
                 open.operation.discard_responses();
             }

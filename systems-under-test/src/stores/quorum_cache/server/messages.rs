@@ -28,7 +28,7 @@ impl Server {
             }
             // Planted defect: an outdated write or acknowledgement takes effect.
             if matches!(message, Message::Store { .. } | Message::Stored { .. }) {
-                out.push(Output::Tell(CacheEvent::DefectBit));
+                out.push(Output::Tell(CacheEvent::DefectTriggered));
             }
         }
         self.merge_epochs(&epochs, time, out);
@@ -241,7 +241,7 @@ impl Server {
     ) {
         self.report_invalidated_reads(keys, out);
         if self.cache.trusts_by_defect(from) {
-            out.push(Output::Tell(CacheEvent::DefectBit));
+            out.push(Output::Tell(CacheEvent::DefectTriggered));
         }
 
         let was_emptied = self.cache.invalidate(from, (life, nth), keys, time.now);
@@ -279,8 +279,8 @@ impl Server {
     /// true. `is_repair` matters only to a planted defect.
     pub(super) fn join(&mut self, key: u32, cell: Cell, is_repair: bool, out: &mut Vec<Output>) -> bool {
         let joined = self.replica.join(key, cell.clone(), is_repair);
-        if joined.defect_bit {
-            out.push(Output::Tell(CacheEvent::DefectBit));
+        if joined.defect_triggered {
+            out.push(Output::Tell(CacheEvent::DefectTriggered));
         }
         if !joined.changed {
             return false;

@@ -78,5 +78,5 @@ pub enum CacheEvent {
     /// A node that had lost its disk has all its data again.
     Refilled,
     /// A planted defect changed the behaviour.
-    DefectBit,
+    DefectTriggered,
 }

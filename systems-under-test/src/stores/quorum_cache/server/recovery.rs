@@ -41,7 +41,7 @@ impl Server {
         if server.bug == Some(Bug::ActorIdsCollide) && is_restart {
             // Planted defect: write identifiers depend only on the time, and two nodes may start in the same second.
             server.mint.replace_actor(Actor { node: 0, life: time.wall.as_secs() as u32 });
-            out.push(Output::Tell(CacheEvent::DefectBit));
+            out.push(Output::Tell(CacheEvent::DefectTriggered));
         }
 
         server.cache.tune(terms.tuning);
@@ -135,7 +135,7 @@ impl Server {
                 // Planted defect: the actor of the first disk counts from 1 again. Other nodes remember these
                 // identifiers, and treat new writes that use them as already known.
                 self.mint.replace_actor(Actor { node: self.me, life: 0 });
-                out.push(Output::Tell(CacheEvent::DefectBit));
+                out.push(Output::Tell(CacheEvent::DefectTriggered));
             }
             _ => self.mint.replace_actor(Actor { node: self.me, life: self.epochs.of(self.me).disk() }),
         }

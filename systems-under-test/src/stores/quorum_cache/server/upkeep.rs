@@ -80,7 +80,7 @@ impl Server {
             // Planted defect: old hints stay, although they may be older than a collected tombstone.
             let has_old_hint = self.hints.all().any(|(_, _, _, since)| time.now > since + hints::LIFE);
             if has_old_hint {
-                out.push(Output::Tell(CacheEvent::DefectBit));
+                out.push(Output::Tell(CacheEvent::DefectTriggered));
             }
             return;
         }
@@ -112,7 +112,7 @@ impl Server {
         if self.bug == Some(Bug::TombstoneReapedEarly) {
             // Planted defect: tombstones are deleted by age, although a replica may still hold the deleted value.
             for (key, stamp) in self.collector.old(time.now) {
-                out.push(Output::Tell(CacheEvent::DefectBit));
+                out.push(Output::Tell(CacheEvent::DefectTriggered));
                 self.forget(key, stamp, out);
             }
             return;

@@ -28,7 +28,7 @@ impl Coordinator {
             let outcome = Outcome { id, commit, participants: must_acknowledge.clone() };
             if is_commit && self.bug == Some(Bug::DecisionSentUnlogged) {
                 // Planted defect: if this node crashes now, the decision is lost.
-                context.tell(TransactionEvent::DefectBit);
+                context.tell(TransactionEvent::DefectTriggered);
                 unwritten = Some(outcome);
             } else {
                 // If no shard awaits the decision, none can be harmed by losing the record.
@@ -91,7 +91,7 @@ impl Coordinator {
             && let Some(at) = proposed_commit
         {
             // Planted defect: the coordinator commits although another node's abort was decided first.
-            context.tell(TransactionEvent::DefectBit);
+            context.tell(TransactionEvent::DefectTriggered);
             decision = Ok(at);
         }
         self.decide(id, decision, context);
@@ -120,7 +120,7 @@ impl Coordinator {
         missing.remove(&from);
         if !missing.is_empty() && self.bug == Some(Bug::ForgetsBeforeAllAcks) {
             // Planted defect: the remaining participants will be told the presumed outcome.
-            context.tell(TransactionEvent::DefectBit);
+            context.tell(TransactionEvent::DefectTriggered);
             missing.clear();
         }
         if !missing.is_empty() {

@@ -112,7 +112,7 @@ impl Coordinator {
             if self.bug != Some(Bug::StepsOutliveRestart) {
                 return;
             }
-            context.tell(TransactionEvent::DefectBit);
+            context.tell(TransactionEvent::DefectTriggered);
         }
 
         match (&mut open.stage, result.found) {
@@ -234,7 +234,7 @@ impl OpenTransaction {
             match &self.found[index] {
                 None => self.found[index] = Some(result),
                 // A step has a result already only if the planted defect `BlindAutoRetry` kept it over a retry.
-                Some(kept) if *kept != result => context.tell(TransactionEvent::DefectBit),
+                Some(kept) if *kept != result => context.tell(TransactionEvent::DefectTriggered),
                 Some(_) => {}
             }
         }

@@ -10,7 +10,7 @@ use super::super::defects::Bug;
 use super::super::message::{Body, NodeId, Progress, Reason, Timestamp, TransactionAnswer, TransactionId, Vote};
 use super::super::output::{Context, Record, TransactionEvent};
 use super::super::{Isolation, Protocol, shard_of};
-use super::{AGAIN, Coordinator, OpenTransaction, Shard, Stage, VOTES, Wish, release_locks};
+use super::{AGAIN, Coordinator, OpenTransaction, Proposal, Shard, Stage, VOTES, release_locks};
 
 impl Coordinator {
     /// Handles a client's request to commit.
@@ -86,7 +86,7 @@ impl Coordinator {
         if self.settings.protocol.collects() {
             if self.bug == Some(Bug::CollectingNotForced) {
                 // Planted defect: if this node crashes now, a participant that asks later will be told to commit.
-                context.tell(TransactionEvent::DefectBit);
+                context.tell(TransactionEvent::DefectTriggered);
             } else {
                 context.write_forced(Record::Collecting(id, open.participants()));
             }
@@ -261,7 +261,7 @@ impl Coordinator {
         open.stage = Stage::Consulting(commit);
         open.deadline = Duration::MAX;
         // The server passes this queue to the consensus module.
-        self.wishes.push(Wish { id, participants: open.participants(), commit });
+        self.proposals.push(Proposal { id, participants: open.participants(), commit });
     }
 }
 

@@ -86,13 +86,17 @@ impl Participant {
         let is_heuristic = self.settings.is_heuristic;
         let may_abort_alone = is_heuristic || self.bug == Some(Bug::AbortAfterYes);
         if may_abort_alone && waited >= HEURISTIC {
-            context.tell(if is_heuristic { TransactionEvent::Heuristic(id) } else { TransactionEvent::DefectBit });
+            context.tell(if is_heuristic {
+                TransactionEvent::Heuristic(id)
+            } else {
+                TransactionEvent::DefectTriggered
+            });
             return self.apply_decision(id, None, context);
         }
 
         if self.bug == Some(Bug::PreparedReaped) && waited >= REAPED {
             // Planted defect: when the decision arrives, the shard will acknowledge it as if it had been applied.
-            context.tell(TransactionEvent::DefectBit);
+            context.tell(TransactionEvent::DefectTriggered);
             self.open.remove(&id);
             self.ready.extend(self.locks.release(id));
             return;
@@ -132,7 +136,7 @@ impl Participant {
         let has_not_voted = self.open.get(&id).is_some_and(|open| !open.is_prepared());
         if has_not_voted && self.bug == Some(Bug::ResolverLeavesNoMark) {
             // Planted defect: this shard will still vote yes when asked.
-            context.tell(TransactionEvent::DefectBit);
+            context.tell(TransactionEvent::DefectTriggered);
             return context.send(from, id, Body::Decided { epoch, commit: None });
         }
 

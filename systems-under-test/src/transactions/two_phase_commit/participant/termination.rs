@@ -196,7 +196,7 @@ impl Participant {
             Ruling::End(commit) => self.end_without_coordinator(id, commit, &poll, context),
             Ruling::PreCommit(at) if self.bug == Some(Bug::TerminatesAtOnce) => {
                 // Planted defect: if this node dies before the others hear of its commit, they abort.
-                context.tell(TransactionEvent::DefectBit);
+                context.tell(TransactionEvent::DefectTriggered);
                 self.end_without_coordinator(id, Some(at), &poll, context);
             }
             Ruling::PreCommit(at) => {

@@ -65,7 +65,7 @@ impl Participant {
         let doubt = Doubt::begin(self.rank(&prepared.participants), &prepared, context.now);
         if self.bug == Some(Bug::PreparedNotDurable) {
             // Planted defect: a restart can lose the transaction, although the shard has voted yes.
-            context.tell(TransactionEvent::DefectBit);
+            context.tell(TransactionEvent::DefectTriggered);
         } else {
             context.write_forced(Record::Prepared(prepared));
         }
@@ -76,7 +76,7 @@ impl Participant {
         }
         if self.bug == Some(Bug::LocksFreedAtVote) {
             // Planted defect: other transactions can use the keys before the writes are applied.
-            context.tell(TransactionEvent::DefectBit);
+            context.tell(TransactionEvent::DefectTriggered);
             self.ready.extend(self.locks.release(id));
         }
         self.send_vote(id, context);

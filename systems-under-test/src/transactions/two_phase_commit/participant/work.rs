@@ -50,7 +50,7 @@ impl Participant {
             }
 
             // Planted defect: the late steps reopen the transaction, and no message or timeout will ever end it.
-            context.tell(TransactionEvent::DefectBit);
+            context.tell(TransactionEvent::DefectTriggered);
             context.tell(TransactionEvent::BeganAgain(id));
             abandon_at = Duration::MAX;
         }

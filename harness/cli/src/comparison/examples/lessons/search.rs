@@ -12,7 +12,7 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt};
 use serde_json::{Value as Json, json};
 use shakedown_simulator::faults::{FaultKind, HALVES, Partition};
-use shakedown_simulator::plan::{Details, EndingPlan, Fault, Moment, SearchSetting};
+use shakedown_simulator::plan::{Details, EndingPlan, Fault, Onset, SearchSetting};
 use shakedown_simulator::simulation::chance::Seed;
 
 use super::Lesson;
@@ -87,7 +87,7 @@ fn draw(trial: &Trial<'_>, lesson: &Lesson, partitions: usize, seed: u64) -> Kep
         let at_ms = near(times[*from], &mut chance);
         let lasts_ms = times[*until].saturating_sub(at_ms).max(1);
         let fault = FaultKind::Partition(Partition { sides: vec![with_some_clients(&side, &mut chance)] });
-        Fault { id, seed: 0, begins: Moment::At { at_ms }, lasts_ms, fault }
+        Fault { id, seed: 0, begins: Onset::At { at_ms }, lasts_ms, fault }
     };
 
     Kept {

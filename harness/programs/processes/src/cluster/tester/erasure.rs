@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use shakedown_results::record::exercise::{Erasure, Exercise};
+use shakedown_results::record::coverage::{Coverage, Erasure};
 use tokio::time::{Instant, sleep};
 
 use super::attempt::{End, Stakes};
@@ -25,7 +25,7 @@ impl Tester {
     /// `passed` describes a run of the same tests under faults.
     pub(crate) async fn try_erasure(
         &self,
-        passed: &Exercise,
+        passed: &Coverage,
         erase: &impl AsyncFn() -> Result<(), Error>,
     ) -> Result<Erasure, Error> {
         let began = Instant::now();

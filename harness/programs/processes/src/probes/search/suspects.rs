@@ -107,7 +107,7 @@ impl<'a> Search<'a> {
 
     fn confirm(&mut self, step: &Step, probe: Probe, culprit: Culprit<'a>, so_far: &mut Confirmed<'a>) {
         let record = self.campaign.confirm(self.lab.plan_with(probe.clone()));
-        let notes = record.programs.as_ref().and_then(|facts| facts.exercise.probes.as_ref());
+        let notes = record.programs.as_ref().and_then(|facts| facts.coverage.probes.as_ref());
         notes.iter().flat_map(|notes| &notes.remarks).for_each(|remark| self.remark(remark));
 
         if record.verdict == VerdictWord::Unknown {

@@ -5,7 +5,7 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt};
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_simulator::faults::{Draw, FaultKind, Focus, Group, Kind, largest_minority};
-use shakedown_simulator::plan::{ClientPlan, Fault, Moment, Plan, Waits};
+use shakedown_simulator::plan::{ClientPlan, Fault, Onset, Plan, Waits};
 use shakedown_simulator::simulation::chance::Seed;
 use shakedown_system::ModeInfo;
 
@@ -75,7 +75,7 @@ pub(crate) fn faults<'a, C: Into<Choice<'a>>>(
         let Some(choice @ Choice { kind, .. }) = kind_at(turn, chance).map(C::into) else { break };
         let fault = draw(choice, &plan.nodes, roles, chance);
         let lasts_ms = if kind == Kind::PowerLoss { lasts_ms.max(2 * HANG_MS) } else { lasts_ms };
-        faults.push(Fault::new(id, fault_seed.0, Moment::At { at_ms }, lasts_ms, fault));
+        faults.push(Fault::new(id, fault_seed.0, Onset::At { at_ms }, lasts_ms, fault));
 
         // Nobody serves the clients while a single node starts again, so it gets more time.
         let starts_alone = plan.nodes.len() == 1 && matches!(kind, Kind::Kill | Kind::GracefulStop);
@@ -113,7 +113,7 @@ fn draw(choice: Choice<'_>, all: &[String], mut roles: &[&str], chance: &mut Xos
 /// Gives each fault a companion of another kind, if there is one. Either of them begins while the other lasts.
 fn add_overlapping(faults: &mut Vec<Fault>, plan: &Plan, roles: &[&str], choices: &[Choice<'_>]) {
     for at in 0..faults.len() {
-        let Fault { begins: Moment::At { at_ms }, lasts_ms, seed, .. } = faults[at] else { continue };
+        let Fault { begins: Onset::At { at_ms }, lasts_ms, seed, .. } = faults[at] else { continue };
         let seed = Seed(seed).below("companion");
         let chance = &mut seed.stream("what");
 
@@ -125,7 +125,7 @@ fn add_overlapping(faults: &mut Vec<Fault>, plan: &Plan, roles: &[&str], choices
         };
 
         let fault = draw(choice, &plan.nodes, roles, chance);
-        faults.push(Fault::new(faults.len() as u32, seed.0, Moment::At { at_ms }, lasts_ms, fault));
+        faults.push(Fault::new(faults.len() as u32, seed.0, Onset::At { at_ms }, lasts_ms, fault));
     }
 }
 

@@ -1,6 +1,6 @@
 //! The triggers of a plan of programs. Each waits for a call of one node.
 
-use crate::plan::{CallKind, ExactCall, Moment, Plan, Trigger};
+use crate::plan::{CallKind, ExactCall, Onset, Plan, Trigger};
 use crate::run::nemesis::{Nemesis, Strike};
 use crate::run::runner::step::triggers::{Triggers, kind_of};
 use crate::search::programs::boundaries::PATIENCE_MS;
@@ -67,7 +67,7 @@ impl Watch {
 
         // The first fault decides whose calls count.
         let node = match faults.first().map(|fault| &fault.begins) {
-            Some(Moment::On { node: Some(node), .. }) => plan.nodes.iter().position(|name| name == node),
+            Some(Onset::On { node: Some(node), .. }) => plan.nodes.iter().position(|name| name == node),
             _ => None,
         };
 

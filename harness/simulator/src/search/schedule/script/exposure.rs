@@ -5,7 +5,7 @@ use rand::seq::SliceRandom;
 
 use super::Script;
 use crate::faults::{FaultKind, Kill, Kind, Partition, PowerLoss, largest_minority, one_of};
-use crate::plan::Moment;
+use crate::plan::Onset;
 use crate::search::swarm::spread;
 
 impl Script<'_> {
@@ -39,13 +39,13 @@ impl Script<'_> {
         let (absent, rest) = others.split_at(largest_minority(self.bounds.nodes));
         self.make_unavailable(absent.to_vec(), begins_ms, lasts_ms);
 
-        if let Moment::At { at_ms } = self.origin
+        if let Onset::At { at_ms } = self.origin
             && self.chance.random_bool(0.7)
         {
             let lag_ms = spread(20..=250, &mut self.chance).min(at_ms);
-            self.origin = Moment::At { at_ms: at_ms - lag_ms };
+            self.origin = Onset::At { at_ms: at_ms - lag_ms };
             self.make_unavailable(rest[..absent.len()].to_vec(), 0, lag_ms + begins_ms);
-            self.origin = Moment::At { at_ms };
+            self.origin = Onset::At { at_ms };
         }
     }
 

@@ -1,7 +1,7 @@
 use super::*;
 use crate::faults::FaultKind;
 use crate::faults::Loss;
-use crate::plan::{Fault, Moment};
+use crate::plan::{Fault, Onset};
 use crate::run::nemesis::Nemesis;
 
 const HOSTS: [&str; 3] = ["n1", "n2", CLIENTS];
@@ -10,7 +10,7 @@ fn loss(probability: f64) -> Nemesis {
     let fault = Fault {
         id: 0,
         seed: 1,
-        begins: Moment::At { at_ms: 0 },
+        begins: Onset::At { at_ms: 0 },
         lasts_ms: 1000,
         fault: FaultKind::Loss(Loss { probability }),
     };

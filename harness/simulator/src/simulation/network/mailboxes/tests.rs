@@ -1,7 +1,7 @@
 use super::*;
 use crate::faults::FaultKind;
 use crate::faults::LateMessage;
-use crate::plan::{Fault, Moment};
+use crate::plan::{Fault, Onset};
 use crate::run::nemesis::Nemesis;
 
 #[test]
@@ -30,7 +30,7 @@ fn a_message_or_a_copy_can_be_delayed() {
         let mailboxes = Arc::new(Mailboxes::new(Arc::clone(&names)));
         let (from, to) = (Vec::new(), vec!["n2".to_owned()]);
         let late = LateMessage { message: None, from, to, nth: 1, count: None, by_ms: 30, copy };
-        let (begins, fault) = (Moment::At { at_ms: 0 }, FaultKind::LateMessage(late));
+        let (begins, fault) = (Onset::At { at_ms: 0 }, FaultKind::LateMessage(late));
         let fault = Fault { id: 0, seed: 1, begins, lasts_ms: 10, fault };
         let mut nemesis = Nemesis::new(&["n1".to_owned(), "n2".to_owned()], false, &[fault]);
         nemesis.advance(0);

@@ -1,10 +1,10 @@
 //! Decides whether a campaign of programs has tested enough for a pass. Each run counts only for its
-//! [`Exercise`]. A *shortfall* makes the campaign undecided, and a *weakness* of its tests only qualifies the pass.
+//! [`Coverage`]. A *shortfall* makes the campaign undecided, and a *weakness* of its tests only qualifies the pass.
 
 use std::collections::BTreeMap;
 
 use super::RunRecord;
-use super::exercise::{Erasure, Exercise, TestUse};
+use super::coverage::{Coverage, Erasure, TestUse};
 use crate::text::{counted, visible};
 
 /// A single kill may come after the last request of a test.
@@ -17,7 +17,7 @@ const FOR_ACCEPTED: &str = "Fix that failure, work around it with `repair`, or l
 
 /// The sums over the runs of one system, mode and workload.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Sufficiency {
+pub(super) struct CampaignCoverage {
     all: Runs,
     /// For each kind of fault, the runs that met it. Only those that ended with it count as cut short.
     by_fault: BTreeMap<String, Runs>,
@@ -60,13 +60,13 @@ impl Runs {
     }
 }
 
-impl Sufficiency {
+impl CampaignCoverage {
     pub(crate) fn add(&mut self, run: &RunRecord) {
-        let Exercise { last_faults, tests, erasure, probes } = run.programs.clone().unwrap_or_default().exercise;
-        let worth = run.worth.clone().unwrap_or_default();
-        self.all.add(run, worth.faults_dropped > 0 || run.marks.is_accepted && run.undecided.is_some());
+        let Coverage { last_faults, tests, erasure, probes } = run.programs.clone().unwrap_or_default().coverage;
+        let evidence = run.evidence.clone().unwrap_or_default();
+        self.all.add(run, evidence.faults_dropped > 0 || run.marks.is_accepted && run.undecided.is_some());
 
-        for (kind, effective) in worth.faults_effective {
+        for (kind, effective) in evidence.faults_effective {
             let is_last = last_faults.contains(&kind);
             if effective > 0 {
                 self.by_fault.entry(kind).or_default().add(run, is_last);

@@ -1,8 +1,8 @@
-//! Measures the [`Worth`] of a run, in the same way for every runner.
+//! Measures the [`Evidence`] of a run, in the same way for every runner.
 
 use shakedown_checkers::{Outcome, read_back};
 use shakedown_record::FaultRecord;
-use shakedown_record::worth::Worth;
+use shakedown_record::evidence::Evidence;
 use shakedown_system::ModeInfo;
 
 use super::leaders::Leaders;
@@ -10,35 +10,35 @@ use crate::faults::{Group, Kind};
 use crate::plan::Plan;
 use crate::run::runner::Execution;
 
-pub(crate) fn measure(plan: &Plan, mode: &ModeInfo, execution: &Execution) -> Worth {
+pub(crate) fn measure(plan: &Plan, mode: &ModeInfo, execution: &Execution) -> Evidence {
     let Execution { history, phases, faults, .. } = execution;
-    let mut worth = Worth::default();
+    let mut evidence = Evidence::default();
 
     // An aborted run was never healed.
     let load = phases.begun..if phases.healed > 0 { phases.healed } else { phases.ended };
-    worth.operations_planned = plan.clients.iter().map(|client| client.operations.len() as u64).sum();
+    evidence.operations_planned = plan.clients.iter().map(|client| client.operations.len() as u64).sum();
     for operation in history.operations().filter(|operation| !execution.is_held_read(operation.index())) {
-        if worth.operations_planned > 0 && operation.invoked_at().is_some_and(|time| load.contains(&time)) {
-            worth.operations_run += 1;
-            worth.operations_ok += u64::from(operation.outcome() == Outcome::Ok);
+        if evidence.operations_planned > 0 && operation.invoked_at().is_some_and(|time| load.contains(&time)) {
+            evidence.operations_run += 1;
+            evidence.operations_ok += u64::from(operation.outcome() == Outcome::Ok);
         }
     }
 
     for fault in faults {
-        *worth.faults_effective.entry(fault.kind.clone()).or_default() += u64::from(fault.took_effect());
+        *evidence.faults_effective.entry(fault.kind.clone()).or_default() += u64::from(fault.took_effect());
     }
 
     let effective = faults.iter().filter(|fault| fault.took_effect());
     let mut times: Vec<u64> = effective.clone().flat_map(|fault| [fault.began, fault.ended]).flatten().collect();
     times.sort_unstable();
-    worth.writes_read_back = read_back::count(history, &times);
+    evidence.writes_read_back = read_back::count(history, &times);
 
     let role = mode.properties.roles.first().unwrap_or(&"leader");
     let events = execution.landmarks().filter(|event| event.host < plan.nodes.len());
     let leaders = Leaders::of(events, role, times.first().copied());
-    worth.failovers = leaders.changes();
-    worth.faults_at_leader = effective.filter(|fault| hits_leader(fault, &leaders, &plan.nodes)).count() as u64;
-    worth
+    evidence.failovers = leaders.changes();
+    evidence.faults_at_leader = effective.filter(|fault| hits_leader(fault, &leaders, &plan.nodes)).count() as u64;
+    evidence
 }
 
 /// True if the fault stopped the leader, or singled it out with at most half of the nodes.

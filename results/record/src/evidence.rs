@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::rigour::Rigour;
+use crate::severity::Severity;
 use crate::text::{counted, grouped, visible, wrap_words};
 use crate::{RunRecord, is_default};
 
@@ -15,7 +15,7 @@ const NAMED_KINDS: usize = 10;
 /// The evidence of one run, or the sum over several.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Worth {
+pub struct Evidence {
     /// The number of runs in the sum.
     pub runs: u64,
     pub operations_planned: u64,
@@ -34,14 +34,14 @@ pub struct Worth {
     /// A lower bound. `None` if the history does not allow a count.
     pub writes_read_back: Option<u64>,
     /// Only runs of programs measure it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub rigour: Option<Rigour>,
+    #[serde(rename = "rigour", skip_serializing_if = "Option::is_none")]
+    pub severity: Option<Severity>,
 }
 
-impl Worth {
+impl Evidence {
     /// Adds the evidence of a run, if its record has any.
     pub fn add(&mut self, record: &RunRecord) {
-        let Some(run) = record.worth.clone() else { return };
+        let Some(run) = record.evidence.clone() else { return };
 
         self.runs += 1;
         increase(&mut self.operations_planned, run.operations_planned);
@@ -60,8 +60,8 @@ impl Worth {
         if let Some(count) = run.writes_read_back {
             increase(self.writes_read_back.get_or_insert(0), count);
         }
-        if let Some(rigour) = run.rigour {
-            self.rigour.get_or_insert_default().add(rigour);
+        if let Some(severity) = run.severity {
+            self.severity.get_or_insert_default().add(severity);
         }
     }
 
@@ -77,7 +77,7 @@ impl Worth {
             lines.extend(labelled("Effects", &effects));
         }
 
-        for (label, words) in self.rigour_in_words() {
+        for (label, words) in self.severity_in_words() {
             lines.extend(labelled(label, &words));
         }
         lines
@@ -94,18 +94,18 @@ impl Worth {
             Some(effects) => format!("{load}; {effects}."),
             None => format!("{load}."),
         };
-        for (label, words) in self.rigour_in_words() {
+        for (label, words) in self.severity_in_words() {
             text += &format!(" {label}: {words}.");
         }
         text
     }
 
     /// The parts `Tried` and `Untried`, if there are any.
-    pub fn rigour_in_words(&self) -> Vec<(&'static str, String)> {
-        let Some(rigour) = &self.rigour else { return Vec::new() };
+    pub fn severity_in_words(&self) -> Vec<(&'static str, String)> {
+        let Some(severity) = &self.severity else { return Vec::new() };
 
-        let tried = (self.effective() > 0 || rigour.switches > 0).then(|| ("Tried", rigour.words()));
-        let untried = rigour.untried(&self.faults_effective).map(|untried| ("Untried", visible(&untried)));
+        let tried = (self.effective() > 0 || severity.switches > 0).then(|| ("Tried", severity.words()));
+        let untried = severity.untried(&self.faults_effective).map(|untried| ("Untried", visible(&untried)));
         tried.into_iter().chain(untried).collect()
     }
 

@@ -1,4 +1,4 @@
-//! How hard a run of programs has tried. It is a part of its [`Worth`](super::worth::Worth).
+//! How hard a run of programs has tried. It is a part of its [`Evidence`](super::evidence::Evidence).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -10,7 +10,7 @@ use crate::text::{counted, grouped};
 
 /// Of one run, or of several.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Rigour {
+pub struct Severity {
     /// The faults that began during another one.
     pub overlaps: u64,
     /// The stops of a node that was not ready yet after its last start.
@@ -36,9 +36,9 @@ pub enum Outage {
     Silence,
 }
 
-impl Rigour {
+impl Severity {
     /// Measures the faults that took effect.
-    pub fn of_faults(faults: &[FaultRecord], outage_of: impl Fn(&FaultRecord) -> Option<Outage>) -> Rigour {
+    pub fn of_faults(faults: &[FaultRecord], outage_of: impl Fn(&FaultRecord) -> Option<Outage>) -> Severity {
         let span = |fault: &FaultRecord| Some(fault.began?..fault.ended?);
         let effective = || faults.iter().filter(|fault| fault.took_effect());
         let [longest_kill_ms, longest_silence_ms] = [Outage::Kill, Outage::Silence].map(|outage| {
@@ -46,16 +46,16 @@ impl Rigour {
             spans.map(|span| span.end.saturating_sub(span.start) / 1_000_000).max().unwrap_or(0)
         });
 
-        Rigour {
+        Severity {
             overlaps: count_overlaps(effective().filter_map(span).collect()),
             longest_outage_ms: longest_kill_ms.max(longest_silence_ms),
             longest_kill_ms,
             longest_silence_ms,
-            ..Rigour::default()
+            ..Severity::default()
         }
     }
 
-    pub(super) fn add(&mut self, run: Rigour) {
+    pub(super) fn add(&mut self, run: Severity) {
         self.overlaps = self.overlaps.saturating_add(run.overlaps);
         self.in_recovery = self.in_recovery.saturating_add(run.in_recovery);
         self.longest_outage_ms = self.longest_outage_ms.max(run.longest_outage_ms);

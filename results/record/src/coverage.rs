@@ -1,5 +1,5 @@
 //! The parts of its plan that a run of programs has really exercised.
-//! `sufficiency.rs` judges its sum over a campaign.
+//! `campaign_coverage.rs` judges its sum over a campaign.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::probing::Probing;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Exercise {
+pub struct Coverage {
     /// If faults were dropped: the kinds of the last fault, and of those that overlapped it.
     pub last_faults: BTreeSet<String>,
     /// Each command of `[tests]`, also if this run did not use it.

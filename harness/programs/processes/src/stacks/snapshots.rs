@@ -19,7 +19,7 @@ use crate::definition::test_commands::HANGING;
 const MAX_STOPS: usize = 4;
 const MAX_HANGING_NODES: usize = 9;
 
-pub(crate) struct Moment {
+pub(crate) struct Snapshot {
     pub at: StopAt,
     pub nodes: Vec<String>,
     pub threads: Threads,
@@ -27,7 +27,7 @@ pub(crate) struct Moment {
     pub words: String,
 }
 
-pub(crate) fn of(run: &JudgedRun) -> Vec<Moment> {
+pub(crate) fn of(run: &JudgedRun) -> Vec<Snapshot> {
     if run.record.anomalies.iter().all(|anomaly| !anomaly.claimed) {
         return Vec::new();
     }
@@ -47,7 +47,7 @@ fn number(event: &TraceEvent, field: &str) -> Option<u64> {
 
 /// Only those that the plan lists are in the trace. An instruction may park many threads. Then the longest wait during
 /// each operation of the proof stands for all, or else the longest one.
-fn switches(run: &JudgedRun) -> Vec<Moment> {
+fn switches(run: &JudgedRun) -> Vec<Snapshot> {
     let failure = &run.record.anomalies[0];
     let proof =
         Vec::from_iter(run.execution.history.operations().filter(|one| failure.operations.contains(&one.index())));
@@ -69,40 +69,40 @@ fn switches(run: &JudgedRun) -> Vec<Moment> {
     events.truncate(MAX_STOPS);
     events.sort_by_key(|event| number(event, POSITION));
 
-    let moment = |event: &TraceEvent| {
+    let snapshot = |event: &TraceEvent| {
         let file = event.text("file").map(|file| format!(" of {file}")).unwrap_or_default();
-        Some(Moment {
+        Some(Snapshot {
             at: StopAt::Position(number(event, POSITION)?),
             nodes: vec![run.record.nodes.get(event.host)?.clone()],
             threads: Threads::Last,
             words: format!("{}, when a thread lost its turn before its {}{file}", at(event.time), event.text("call")?),
         })
     };
-    events.into_iter().filter_map(moment).collect()
+    events.into_iter().filter_map(snapshot).collect()
 }
 
-fn kills(run: &JudgedRun) -> Vec<Moment> {
+fn kills(run: &JudgedRun) -> Vec<Snapshot> {
     let is_kill = |id: u32| run.plan.faults.iter().any(|fault| fault.id == id && fault.kind().has(Tag::Kills));
     let kills = run.record.applied_faults.iter().filter(|fault| is_kill(fault.id));
 
-    let moments = Vec::from_iter(kills.filter_map(|fault| {
+    let snapshots = Vec::from_iter(kills.filter_map(|fault| {
         let mut nodes = fault.targets.clone();
         nodes.retain(|node| run.record.nodes.contains(node));
         nodes.truncate(MAX_STOPS);
 
         // A fault strikes at the end of its millisecond.
         let words = format!("just before the {} {}", fault_noun(&fault.kind), at(fault.began?));
-        Some(Moment { at: StopAt::Time(fault.began? + MILLISECOND), nodes, threads: Threads::Last, words })
+        Some(Snapshot { at: StopAt::Time(fault.began? + MILLISECOND), nodes, threads: Threads::Last, words })
     }));
-    if moments.len() <= MAX_STOPS { moments } else { Vec::new() }
+    if snapshots.len() <= MAX_STOPS { snapshots } else { Vec::new() }
 }
 
-fn hang(run: &JudgedRun) -> Option<Moment> {
+fn hang(run: &JudgedRun) -> Option<Snapshot> {
     let mut anomalies = run.record.anomalies.iter();
     let hang = anomalies.find(|anomaly| anomaly.name == NO_RECOVERY || anomaly.name.starts_with(HANGING))?;
 
     let nodes = run.record.nodes.iter().take(MAX_HANGING_NODES).cloned().collect();
-    Some(Moment {
+    Some(Snapshot {
         at: StopAt::Time(hang.at?),
         nodes,
         threads: Threads::All,

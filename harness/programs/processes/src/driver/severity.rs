@@ -1,7 +1,7 @@
 //! Measures how hard the faults of a run have tried.
 
 use shakedown_results::FaultRecord;
-use shakedown_results::record::rigour::{Outage, Rigour};
+use shakedown_results::record::severity::{Outage, Severity};
 use shakedown_simulator::faults::{Kind, Tag};
 use shakedown_simulator::plan::Plan;
 
@@ -9,7 +9,7 @@ use shakedown_simulator::plan::Plan;
 const IMPORTANT: [Kind; 7] =
     [Kind::Kill, Kind::Pause, Kind::Partition, Kind::PowerLoss, Kind::FailingSync, Kind::DiskFull, Kind::ClockJump];
 
-pub(crate) fn measure(plan: &Plan, faults: &[FaultRecord]) -> Rigour {
+pub(crate) fn measure(plan: &Plan, faults: &[FaultRecord]) -> Severity {
     let outage_of = |fault: &FaultRecord| match Kind::named(&fault.kind)? {
         kind if kind.has(Tag::Kills) => Some(Outage::Kill),
         Kind::Pause | Kind::Partition | Kind::OneWay => Some(Outage::Silence),
@@ -17,5 +17,8 @@ pub(crate) fn measure(plan: &Plan, faults: &[FaultRecord]) -> Rigour {
     };
 
     let important = IMPORTANT.iter().filter(|kind| kind.is_felt_by(plan.nodes.len()));
-    Rigour { important: important.map(|kind| kind.name().to_owned()).collect(), ..Rigour::of_faults(faults, outage_of) }
+    Severity {
+        important: important.map(|kind| kind.name().to_owned()).collect(),
+        ..Severity::of_faults(faults, outage_of)
+    }
 }

@@ -1,4 +1,4 @@
-//! A real pass says what it is worth, and a run of few operations is no pass.
+//! A real pass shows its evidence, and a run of few operations is no pass.
 
 use crate::maelstrom::nodes;
 

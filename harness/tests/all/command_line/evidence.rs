@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::Value as Json;
 use shakedown_results::comparison::{MeasuredMode, Report, Study};
-use shakedown_results::record::worth::Worth;
+use shakedown_results::record::evidence::Evidence;
 use shakedown_results::{RunRecord, Tally};
 
 use super::{folder, shakedown, text};
@@ -26,8 +26,8 @@ fn a_run_its_replay_and_its_page_say_the_same() {
     let folder = folder();
     let run = format!("{RUN} --seed 1");
     let record = record(folder.path(), &run);
-    let worth = record.worth.as_ref().unwrap();
-    let lines = worth.lines().join("\n");
+    let evidence = record.evidence.as_ref().unwrap();
+    let lines = evidence.lines().join("\n");
 
     assert!(lines.contains("took effect: kill"), "{lines}");
     assert!(passing(folder.path(), &run).contains(&lines));
@@ -35,49 +35,49 @@ fn a_run_its_replay_and_its_page_say_the_same() {
 
     let page = folder.path().join(record.directory.unwrap()).join("report.html");
     let page = std::fs::read_to_string(page).unwrap();
-    let operations = format!("{} operations", worth.operations_run);
-    assert!(page.contains(&format!("<b>Ran:</b> {operations} ({} ok)", worth.operations_ok)));
+    let operations = format!("{} operations", evidence.operations_run);
+    assert!(page.contains(&format!("<b>Ran:</b> {operations} ({} ok)", evidence.operations_ok)));
     assert!(page.split_once("<dt>size</dt>").unwrap().1.lines().next().unwrap().contains(&format!(">{operations}")));
 }
 
 #[test]
-fn merged_shards_have_the_worth_of_the_whole_campaign() {
+fn merged_shards_have_the_evidence_of_the_whole_campaign() {
     let folder = folder();
-    let worth = |command: &str| {
+    let evidence = |command: &str| {
         let lines = passing(folder.path(), &format!("{command} --format json"));
         serde_json::from_str::<Json>(lines.lines().last().unwrap()).unwrap()["worth"].take()
     };
 
-    let whole = worth(&format!("{RUN} --seeds 4 --keep none"));
+    let whole = evidence(&format!("{RUN} --seeds 4 --keep none"));
     assert!(whole["failovers"].as_u64() > Some(0) && whole["writes_read_back"].as_u64() > Some(0), "{whole}");
 
-    worth(&format!("{RUN} --seeds 4 --shard 1/2 --out a"));
-    worth(&format!("{RUN} --seeds 4 --shard 2/2 --out b"));
-    assert_eq!(worth("merge a b"), whole);
+    evidence(&format!("{RUN} --seeds 4 --shard 1/2 --out a"));
+    evidence(&format!("{RUN} --seeds 4 --shard 2/2 --out b"));
+    assert_eq!(evidence("merge a b"), whole);
 }
 
 #[test]
-fn only_planned_operations_count_and_earlier_records_have_no_worth() {
+fn only_planned_operations_count_and_earlier_records_have_no_evidence() {
     let new = record(folder().path(), "run two-phase-commit --workload bank --faults none --operations 2 --seed 1");
-    let worth = new.worth.as_ref().unwrap();
-    assert_eq!([worth.operations_run, worth.operations_planned], [20, 20]);
-    assert_eq!(worth.writes_read_back, None);
+    let evidence = new.evidence.as_ref().unwrap();
+    assert_eq!([evidence.operations_run, evidence.operations_planned], [20, 20]);
+    assert_eq!(evidence.writes_read_back, None);
 
     let mut old = new.clone();
-    old.worth = None;
-    assert_eq!(Tally::from_iter([new, old]).worth(), None);
+    old.evidence = None;
+    assert_eq!(Tally::from_iter([new, old]).evidence(), None);
 }
 
 #[test]
 fn a_leader_that_outlasts_its_faults_is_named() {
-    let mut worth = Worth { runs: 1, faults_planned: 2, ..Worth::default() };
-    worth.faults_effective = [("pause".to_owned(), 1), ("loss".to_owned(), 0)].into();
-    assert_eq!(worth.lines()[1], "Faults  1 of 2 took effect: pause; never: loss");
-    assert_eq!(worth.lines()[2], "Effects writes read back can't be counted here");
+    let mut evidence = Evidence { runs: 1, faults_planned: 2, ..Evidence::default() };
+    evidence.faults_effective = [("pause".to_owned(), 1), ("loss".to_owned(), 0)].into();
+    assert_eq!(evidence.lines()[1], "Faults  1 of 2 took effect: pause; never: loss");
+    assert_eq!(evidence.lines()[2], "Effects writes read back can't be counted here");
 
-    worth.failovers = Some(0);
-    worth.faults_at_leader = 1;
-    assert!(worth.lines()[2].contains("no other node took over, although faults hit the leader"));
+    evidence.failovers = Some(0);
+    evidence.faults_at_leader = 1;
+    assert!(evidence.lines()[2].contains("no other node took over, although faults hit the leader"));
 }
 
 #[test]
