@@ -91,12 +91,12 @@ fn long(invariant: Invariant) -> Operations {
 fn hard() -> Vec<(&'static str, Invariant, Operations)> {
     let part =
         |key: usize, seen: bool| list([Value::text("r"), number(key), if seen { number(1) } else { Value::Nil }]);
-    let mut chance = Chance::of(1);
+    let mut chance = Chance::new(1);
     let read = |parts: Vec<Value>| ("read", Value::Nil, list(parts));
     let random =
         (0..100_000).map(|_| read((0..20).map(|_| chance.below(2_000)).map(|key| part(key, key % 2 == 0)).collect()));
     let random: Vec<_> = random.collect();
-    let mut chance = Chance::of(2);
+    let mut chance = Chance::new(2);
     let forked = (0..100_000).map(|_| read((0..20).map(|_| part(chance.below(2_000), chance.one_in(2))).collect()));
     // Each read sees one key and misses the next, which forms a single cycle through all of them.
     let ring = (0..50_000).map(|n| read(vec![part(n, true), part((n + 1) % 50_000, false)]));

@@ -196,12 +196,12 @@ fn peers(criterion: &mut Criterion) {
     compare(criterion, "r10k-c10", &one(10_000, 10, None, 0), cas, Peers::Porcupine);
     compare(criterion, "r10k-c10-v5-cas", &one(10_000, 10, Some(5), 3), cas, Peers::Porcupine);
     compare(criterion, "r10k-c30-v5-cas", &one(10_000, 30, Some(5), 3), cas, Peers::None);
-    let keyed = Mixture { keys: 100, ..Mixture::of(100_000, 30) };
-    let keyed = definition::history(ModelName::Kv, &simulate(keyed, &mut Chance::of(1)), true);
+    let keyed = Mixture { keys: 100, ..Mixture::new(100_000, 30) };
+    let keyed = definition::history(ModelName::Kv, &simulate(keyed, &mut Chance::new(1)), true);
     compare(criterion, "100keys-100k-c30", &[keyed], ModelName::Kv, Peers::Both);
-    let etcd = Mixture { values: Some(5), writes: 33, cas: 33, info: 10, ..Mixture::of(170, 5) };
+    let etcd = Mixture { values: Some(5), writes: 33, cas: 33, info: 10, ..Mixture::new(170, 5) };
     let etcd: Vec<History> =
-        (0..20).map(|seed| definition::history(cas, &simulate(etcd, &mut Chance::of(seed)), false)).collect();
+        (0..20).map(|seed| definition::history(cas, &simulate(etcd, &mut Chance::new(seed)), false)).collect();
     compare(criterion, "etcd-170", &etcd, cas, Peers::Both);
 }
 

@@ -121,7 +121,7 @@ pub fn check(
     initial: Option<&Value>,
     budget: Budget,
 ) -> Result<Verdict, ModelMismatch> {
-    Ok(Case::of(history, initial, budget)?.check(level))
+    Ok(Case::new(history, initial, budget)?.check(level))
 }
 
 /// A history compiled once, to check several levels.
@@ -142,8 +142,8 @@ impl<'h> Case<'h> {
     ///
     /// # Errors
     /// If an operation is neither a register operation nor a transaction on registers.
-    pub fn of(history: &'h History, initial: Option<&Value>, budget: Budget) -> Result<Case<'h>, ModelMismatch> {
-        let compiled = compile::compile(history, initial.unwrap_or(&Value::Nil), &Limits::of(&budget))?;
+    pub fn new(history: &'h History, initial: Option<&Value>, budget: Budget) -> Result<Case<'h>, ModelMismatch> {
+        let compiled = compile::compile(history, initial.unwrap_or(&Value::Nil), &Limits::new(&budget))?;
         let compiled = compiled.map_err(|over| Undecided { reason: over.reason() });
         let initial = initial.cloned();
         Ok(Case { history, compiled, initial, budget, is_ordered: OnceLock::new(), is_scheduled: OnceLock::new() })
@@ -174,8 +174,8 @@ impl<'h> Case<'h> {
     /// If values repeat: searches for an order of all operations.
     fn has_witness(&self, compiled: &Compiled, budget: &Budget) -> bool {
         let accesses = compiled.reads_from.ambiguous_accesses().filter(|_| compiled.direct.is_empty());
-        let steps = accesses.and_then(|accesses| Steps::of(self.history, accesses, compiled.initial));
-        steps.is_some_and(|steps| witness::exists(&steps, &Limits::of(budget)))
+        let steps = accesses.and_then(|accesses| Steps::new(self.history, accesses, compiled.initial));
+        steps.is_some_and(|steps| witness::exists(&steps, &Limits::new(budget)))
     }
 
     /// The budget, with at most this many configurations for each operation.
@@ -200,7 +200,7 @@ impl<'h> Case<'h> {
                 return None;
             }
             let history = self.history.clone().forgetting(|id| rows.contains(&id.0));
-            let compiled = Case::of(&history, self.initial.as_ref(), budget).ok()?.compiled.ok()?;
+            let compiled = Case::new(&history, self.initial.as_ref(), budget).ok()?.compiled.ok()?;
             match judge(&history, &compiled, Level::Sequential, &budget) {
                 Verdict::Invalid(anomalies) => Some(anomalies),
                 Verdict::Valid | Verdict::Unknown(_) => None,
@@ -230,7 +230,7 @@ impl<'h> Case<'h> {
             }
         }
         for budget in [budget(MANY), self.budget] {
-            if !matches!(verdict, Verdict::Unknown(_)) || Limits::of(&budget).is_late() {
+            if !matches!(verdict, Verdict::Unknown(_)) || Limits::new(&budget).is_late() {
                 return verdict;
             }
             let stronger = self.linearizable(&budget).filter(|stronger| *stronger == Verdict::Valid);
@@ -299,8 +299,8 @@ fn judge(history: &History, compiled: &Compiled, level: Level, budget: &Budget) 
         let reason = format!("the causal checks do not decide {}", level.name());
         return Verdict::Unknown(Undecided { reason });
     }
-    let limits = Limits::of(budget);
-    let small = Limits::of(&Budget { configurations: budget.configurations.min(SMALL), threads: Some(1), ..*budget });
+    let limits = Limits::new(budget);
+    let small = Limits::new(&Budget { configurations: budget.configurations.min(SMALL), threads: Some(1), ..*budget });
     let first = |sessions: &Sessions, limits: &Limits| {
         let mut found = Vec::new();
         let ended = find(level, sessions, limits, &mut found);

@@ -226,7 +226,7 @@ impl Fingerprint {
             }
             let case = match &case {
                 Some(case) => case,
-                None => case.insert(causal::Case::of(checked, initial, *budget)?),
+                None => case.insert(causal::Case::new(checked, initial, *budget)?),
             };
             let verdict = case.check(level);
             self.add(level, subset.iter().fold(verdict, |verdict, subset| subset.translate(verdict)));
@@ -253,7 +253,7 @@ impl Fingerprint {
 }
 
 impl Answer {
-    fn of(verdict: Verdict) -> Answer {
+    fn new(verdict: Verdict) -> Answer {
         Answer {
             verdict,
             fingerprint: Fingerprint::default(),
@@ -265,7 +265,7 @@ impl Answer {
 
     /// An unknown verdict with this reason.
     pub fn undecided(reason: String) -> Answer {
-        Answer::of(Verdict::Unknown(Undecided { reason }))
+        Answer::new(Verdict::Unknown(Undecided { reason }))
     }
 
     /// Accepts up to `most` lost elements of a set, as after a failover with asynchronous replication. Other violations

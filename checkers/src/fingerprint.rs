@@ -149,7 +149,7 @@ mod tests {
     }
 
     /// Reads and writes of one register, one event per line: `process type f value`.
-    fn of_register(lines: &str) -> Fingerprint {
+    fn for_register(lines: &str) -> Fingerprint {
         let event = |line: &str| {
             let parts: Vec<&str> = line.split_whitespace().collect();
             format!(r#"{{"process":{},"type":"{}","f":"{}","value":{}}}"#, parts[0], parts[1], parts[2], parts[3])

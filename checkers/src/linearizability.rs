@@ -111,7 +111,7 @@ pub(crate) fn check_registers(
 ) -> Result<Verdict, ModelMismatch> {
     // If the operations carry version numbers, they have a model of their own.
     if model.is_register()
-        && let Some(versioned) = VersionedRegister::of(history, initial)
+        && let Some(versioned) = VersionedRegister::new(history, initial)
     {
         // Some histories have their keys inside the values. Those are rewritten first.
         let with_keys = versioned.with_keys(history);
@@ -142,7 +142,7 @@ pub(crate) fn check_multi_register(
 /// Returns the number of reads that [`check`] ignores because their values were not recorded: reads of nil, where
 /// registers had an initial value and nothing wrote nil.
 pub fn unrecorded_reads(history: &History, model: ModelName, initial: Option<&Value>) -> usize {
-    let is_plain_register = model.is_register() && VersionedRegister::of(history, None).is_none();
+    let is_plain_register = model.is_register() && VersionedRegister::new(history, None).is_none();
     let starts_with_value = initial.is_some_and(|initial| *initial != Value::Nil);
     if !is_plain_register || !starts_with_value {
         return 0;
@@ -208,7 +208,7 @@ enum Finding {
 
 impl Finding {
     /// Combines the findings about the parts of one object. A violation in any part outweighs an undecided part.
-    fn of_all(parts: impl Iterator<Item = Finding>) -> Finding {
+    fn combined(parts: impl Iterator<Item = Finding>) -> Finding {
         let mut anomalies = Vec::new();
         let mut first_undecided = None;
         for part in parts {
@@ -276,7 +276,7 @@ fn check_objects(history: &History, objects: Vec<Object>, judge: &dyn Judge, bud
 /// *Cost:* for an object that needs all rounds, the earlier ones add about a thirtieth to the last.
 fn check_each(history: &History, mut objects: Vec<Object>, judge: &dyn Judge, budget: &Budget) -> Verdict {
     objects.shared_sort_by_key(|object| object.operations.len());
-    let mut remaining = Remaining::of(&objects);
+    let mut remaining = Remaining::new(&objects);
 
     let mut configurations = FIRST_ROUND;
     while !remaining.next_round.is_empty() {
@@ -311,7 +311,7 @@ struct Remaining<'a> {
 }
 
 impl<'a> Remaining<'a> {
-    fn of(objects: &'a [Object]) -> Remaining<'a> {
+    fn new(objects: &'a [Object]) -> Remaining<'a> {
         let all = objects.iter().collect();
 
         // A single object needs no rounds: it gets the whole budget at once.

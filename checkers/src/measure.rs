@@ -28,7 +28,7 @@ pub struct Measure<'a> {
 
 impl Measure<'_> {
     /// Decodes the stored name of a figure, such as `recovery-ns`.
-    pub fn of_figure(stored: &str) -> Measure<'_> {
+    pub fn from_figure(stored: &str) -> Measure<'_> {
         match stored.strip_suffix(FIGURE_IN_NANOSECONDS) {
             Some(name) => Measure { name, unit: Unit::Nanoseconds },
             None => Measure { name: stored, unit: Unit::Count },
@@ -36,7 +36,7 @@ impl Measure<'_> {
     }
 
     /// Decodes the stored name of a fault's effect, such as `milliseconds of skew`.
-    pub fn of_effect(stored: &str) -> Measure<'_> {
+    pub fn from_effect(stored: &str) -> Measure<'_> {
         match stored.strip_prefix(EFFECT_IN_MILLISECONDS) {
             Some(name) => Measure { name, unit: Unit::Milliseconds },
             None => Measure { name: stored, unit: Unit::Count },
@@ -56,9 +56,9 @@ mod tests {
     #[test]
     fn stored_names_have_units() {
         assert_eq!(time_figure("recovery"), "recovery-ns");
-        assert_eq!(Measure::of_figure("recovery-ns"), Measure { name: "recovery", unit: Unit::Nanoseconds });
-        assert_eq!(Measure::of_figure("elections"), Measure { name: "elections", unit: Unit::Count });
-        assert_eq!(Measure::of_effect("milliseconds of skew"), Measure { name: "skew", unit: Unit::Milliseconds });
-        assert_eq!(Measure::of_effect("messages lost").unit, Unit::Count);
+        assert_eq!(Measure::from_figure("recovery-ns"), Measure { name: "recovery", unit: Unit::Nanoseconds });
+        assert_eq!(Measure::from_figure("elections"), Measure { name: "elections", unit: Unit::Count });
+        assert_eq!(Measure::from_effect("milliseconds of skew"), Measure { name: "skew", unit: Unit::Milliseconds });
+        assert_eq!(Measure::from_effect("messages lost").unit, Unit::Count);
     }
 }

@@ -107,7 +107,7 @@ impl Writes<'_> {
 
     fn add_steps(&mut self, operation: Operation<'_>, steps: List<'_>) -> Option<()> {
         for step in steps.iter() {
-            let Step { function, key, value } = Step::of(step)?;
+            let Step { function, key, value } = Step::from_step(step)?;
             match (function, value) {
                 ("r", _) | ("w", Item::Nil) => {}
                 ("w" | "append" | "send", Item::Int(value)) => self.add(operation, key, value),
@@ -137,7 +137,7 @@ impl Writes<'_> {
             "cas" => self.confirm_value(read, result.as_pair()?.0)?,
             "txn" => {
                 for step in list(result)?.iter() {
-                    if let Step { function: "r", key, value } = Step::of(step)? {
+                    if let Step { function: "r", key, value } = Step::from_step(step)? {
                         self.confirm_value(Read { key, ..read }, value)?;
                     }
                 }
@@ -238,7 +238,7 @@ struct Step<'a> {
 }
 
 impl Step<'_> {
-    fn of(step: Item<'_>) -> Option<Step<'_>> {
+    fn from_step(step: Item<'_>) -> Option<Step<'_>> {
         let mut parts = list(step)?.iter();
         let Item::Text(function) = parts.next()? else { return None };
         Some(Step { function, key: Some(integer(parts.next()?)?), value: parts.next()? })

@@ -61,14 +61,14 @@ pub(crate) enum Start<'a> {
 }
 
 impl<'a> Start<'a> {
-    fn of(history: &History, question: Option<&'a Question>) -> Start<'a> {
+    fn new(history: &History, question: Option<&'a Question>) -> Start<'a> {
         let Some(question) = question else { return Start::Unknown };
         // The default of a model that was not checked says nothing about this history.
         if question.initial.is_none() && question.subject.model_kind().is_none() {
             return Start::Unknown;
         }
 
-        InitialByKey::of(history, question).map_or(Start::Same(question.initial.as_ref()), Start::ByKey)
+        InitialByKey::new(history, question).map_or(Start::Same(question.initial.as_ref()), Start::ByKey)
     }
 
     /// The value that was given for all keys.
@@ -93,7 +93,7 @@ pub fn key_states(
         return of_machine(history, &mut model, proof, limit);
     }
 
-    let start = Start::of(history, question);
+    let start = Start::new(history, question);
     if let Some(Subject::Objects(model)) = question.map(|question| question.subject) {
         return under_model(history, model, start, proof, limit);
     }
@@ -120,7 +120,7 @@ fn under_model(
 ) -> Vec<KeyStates> {
     let Some(new_machine) = model.row().states else { return Vec::new() };
     // The arguments and results of such registers are not their values.
-    if model.is_register() && VersionedRegister::of(history, None).is_some() {
+    if model.is_register() && VersionedRegister::new(history, None).is_some() {
         return Vec::new();
     }
 

@@ -90,7 +90,7 @@ pub struct Analysis {
 }
 
 impl Analysis {
-    fn of(
+    fn new(
         mut anomalies: Vec<Anomaly>,
         no_dependency: bool,
         level_results: LevelResults,
@@ -214,7 +214,7 @@ pub(crate) fn analyse_for(
 /// True if one greedy pass finds a serial order of register operations that respects the sessions. False proves nothing.
 pub(crate) fn has_sequential_schedule(history: &History, initial: Option<&Value>, budget: &Budget) -> bool {
     let workload = Workload::RwRegister;
-    let mut allowance = Allowance::of(budget);
+    let mut allowance = Allowance::new(budget);
     let Ok(micro) = micro::MicroOperations::read(history, workload, initial) else { return false };
     if micro.repeats() || !allowance.may_begin("a schedule", micro.bytes() + 2 * bytes_of_reads(&micro), ALL) {
         return false;
@@ -226,7 +226,7 @@ pub(crate) fn has_sequential_schedule(history: &History, initial: Option<&Value>
         return false;
     }
 
-    let versions = Versions::of(history, &micro, workload, &inferred.took_effect, &[]);
+    let versions = Versions::new(history, &micro, workload, &inferred.took_effect, &[]);
     let shape = (schedule::Kind::Serial, Time::Sessions);
     schedule::is_found(history, &versions, &inferred.took_effect, shape, &allowance).is_ok_and(|is_found| is_found)
 }
@@ -239,7 +239,7 @@ fn analysed(
     options: &Options,
     budget: &Budget,
 ) -> Result<Analysis, TransactionMismatch> {
-    let mut allowance = Allowance::of(budget);
+    let mut allowance = Allowance::new(budget);
     // About three accesses for each transaction, each with its kind, its key, its value and the previous access.
     if !allowance.may_begin("the list of accesses", 60 * history.len(), ALL) {
         return Ok(out_of_budget(&allowance, asked));
@@ -247,7 +247,7 @@ fn analysed(
     let micro = match micro::MicroOperations::read(history, workload, initial) {
         Ok(micro) => micro,
         Err(repeated @ TransactionMismatch::Repeated { .. }) => {
-            return Ok(Analysis::of(
+            return Ok(Analysis::new(
                 Vec::new(),
                 false,
                 LevelResults::unknown(Vec::new(), &repeated.to_string()),
@@ -275,7 +275,7 @@ fn analysed(
     if !inferred.is_whole {
         let late = "time ran out while comparing the reads; allow more time";
         let named = level_results::named(anomalies.iter().map(|anomaly| anomaly.name));
-        return Ok(Analysis::of(anomalies, false, LevelResults::unknown(named, late), asked));
+        return Ok(Analysis::new(anomalies, false, LevelResults::unknown(named, late), asked));
     }
     let mut evidence = level_results::Evidence {
         history,
@@ -297,7 +297,7 @@ fn analysed(
         evidence.named = level_results::named(anomalies.iter().map(|anomaly| anomaly.name));
     }
     let level_results = level_results::decide(&evidence, asked, &allowance);
-    Ok(Analysis::of(anomalies, inferred.dependencies.is_empty(), level_results, asked))
+    Ok(Analysis::new(anomalies, inferred.dependencies.is_empty(), level_results, asked))
 }
 
 /// The memory that [`infer`] needs. For each micro-operation: its row, its position, and one or two edges.
@@ -356,7 +356,7 @@ const WORTH_THREADS: usize = 10_000;
 fn out_of_budget(allowance: &Allowance, asked: Option<Level>) -> Analysis {
     let (_, undecided) = allowance.open(&[]);
     let reason = undecided.map(|undecided| undecided.reason).unwrap_or_default();
-    Analysis::of(Vec::new(), false, LevelResults::unknown(Vec::new(), &reason), asked)
+    Analysis::new(Vec::new(), false, LevelResults::unknown(Vec::new(), &reason), asked)
 }
 
 /// The level that all levels for transactions imply.

@@ -202,9 +202,9 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, source: Source<
 
     // A run without a failure has no cause.
     let explanation = explanation.filter(|explanation| !explanation.cause.title.is_empty());
-    let derived = if explanation.is_none() { Explanation::of_run(record, history, trace) } else { None };
+    let derived = if explanation.is_none() { Explanation::for_run(record, history, trace) } else { None };
     let explanation = explanation.or(derived.as_ref());
-    let analysis = Analysis::of(page, explanation);
+    let analysis = Analysis::new(page, explanation);
 
     let witnesses = analysis.witnesses();
     let first = witnesses.first();
@@ -224,27 +224,27 @@ fn report(page: &RunPage<'_>, explanation: Option<&Explanation>, source: Source<
         is_log: source.is_log(),
         replay_note: next_steps::replay_note(record),
         stop: next_steps::stop(record),
-        next: witnesses.main().and_then(|main| NextSteps::of(&analysis, main)),
-        explanation: Headline::of(&analysis),
-        first_screen: FirstScreen::of(&analysis),
+        next: witnesses.main().and_then(|main| NextSteps::new(&analysis, main)),
+        explanation: Headline::new(&analysis),
+        first_screen: FirstScreen::from_analysis(&analysis),
         diagram: diagram.map(Diagram::html),
         steps: steps_of(&analysis, diagram),
         figures,
-        nearest: explanation.and_then(|explanation| Nearest::of(record, explanation)),
+        nearest: explanation.and_then(|explanation| Nearest::new(record, explanation)),
         reading: Vec::new(),
-        proof: AnomalyProof::of(&analysis, &witnesses, is_untimed),
-        evidence: analysis.failing.is_none().then(|| EvidenceView::of(record, history)),
-        aside: Aside::of(&analysis),
+        proof: AnomalyProof::new(&analysis, &witnesses, is_untimed),
+        evidence: analysis.failing.is_none().then(|| EvidenceView::new(record, history)),
+        aside: Aside::new(&analysis),
         drawn,
         drawn_left_out,
         timeline: TimelineSection::new(&analysis, &witnesses, source),
-        turning: record.turning_point.as_ref().map(|turning| Turning::of(turning, trace, &analysis.transactions)),
+        turning: record.turning_point.as_ref().map(|turning| Turning::new(turning, trace, &analysis.transactions)),
         has_latency,
         paces: performance::rows(history, &record.applied_faults, analysis.end),
         keys_left_out: all_keys - keys.len(),
         keys,
-        plan: PlanSection::of(record, page.plan),
-        log: LogSection::of(trace, first, &analysis.transactions),
+        plan: PlanSection::new(record, page.plan),
+        log: LogSection::new(trace, first, &analysis.transactions),
     }
 }
 

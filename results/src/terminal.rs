@@ -79,7 +79,7 @@ pub fn failure(
     if !above.is_empty() {
         lines.push(label("not", &above.join(", ")));
     }
-    lines.push(label("replay", &ReplayCommand::of(record).line(program)));
+    lines.push(label("replay", &ReplayCommand::from_record(record).line(program)));
     lines.extend(record.keep_command(program).map(|keep| label("keep", &keep)));
     if let Some(directory) = &record.directory {
         lines.push(label("report", &format!("{directory}/report.html")));
@@ -163,7 +163,7 @@ fn story(outline: &Outline, explanation: &Explanation, depth: Depth) -> Vec<Stri
 
 /// The change that makes the run pass, the first difference between the two runs, and the one nearest to the failure.
 fn nearest(record: &RunRecord, explanation: &Explanation) -> Vec<String> {
-    let Some(Nearest { change, differences }) = Nearest::of(record, explanation) else { return Vec::new() };
+    let Some(Nearest { change, differences }) = Nearest::new(record, explanation) else { return Vec::new() };
     let ends = match &differences[..] {
         [first, .., last] => vec![first, last],
         fewer => fewer.iter().collect(),

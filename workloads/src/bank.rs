@@ -285,7 +285,7 @@ mod tests {
         operations.extend((1..=3).flat_map(|nth| [unknown(nth, 1), read(nth as i64)]));
         operations.extend((4..50).map(|process| unknown(process, 10)));
         operations.push(read(3));
-        assert!(Judged::of(&bank, &operations).broken().is_empty());
+        assert!(Judged::new(&bank, &operations).broken().is_empty());
     }
 
     #[test]
@@ -294,7 +294,7 @@ mod tests {
         let transfer = (0, BankOperation::Transfer { from: 0, to: 1, amount: 3 }, Ok(Vec::new()));
         let judged = |balances: [i64; 2]| {
             let read = (0, BankOperation::Read { accounts: 2 }, Ok(balances.to_vec()));
-            let rules = Judged::of(&bank, &[(0, bank.setup()[0], Ok(Vec::new())), transfer.clone(), read]).rules;
+            let rules = Judged::new(&bank, &[(0, bank.setup()[0], Ok(Vec::new())), transfer.clone(), read]).rules;
             let names = ["totals-constant", "no-overdraft", "strict-serializable", "linearizable", "writes-kept"];
             assert_eq!(rules.iter().map(|(name, _)| *name).collect::<Vec<_>>(), names);
             assert!(rules[2].1 == rules[3].1 && rules[3].1 == rules[4].1, "each has to explain this read: {rules:?}");

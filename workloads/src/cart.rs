@@ -225,7 +225,7 @@ mod tests {
             let add = |item| (0, CartOperation::Add { cart: 1, item }, Ok(Vec::new()));
             let remove = (1, CartOperation::Remove { cart: 1, item: 5 }, Ok(Vec::new()));
             let read = (2, CartOperation::Read { cart: 1 }, Ok(items.to_vec()));
-            Judged::of(&Cart::default(), &[add(5), add(6), remove, read]).broken()
+            Judged::new(&Cart::default(), &[add(5), add(6), remove, read]).broken()
         };
         assert!(broken(&[6]).is_empty());
         assert_eq!(broken(&[]), ["lost-element"]);

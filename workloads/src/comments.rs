@@ -219,9 +219,9 @@ mod tests {
         let write = |process, key, value| (process, RegistersOperation::Write { key, value }, Ok(None));
         let read = |process, key, value| (process, RegistersOperation::Read { key }, Ok(value));
         let ran = |post| [write(0, 0, 1), read(1, 0, Some(1)), write(1, 1, 2), read(2, 1, Some(2)), read(2, 0, post)];
-        let judged = Judged::of(&Comments::default(), &ran(None));
+        let judged = Judged::new(&Comments::default(), &ran(None));
         assert!(!judged.holds(Level::WritesFollowReads) && !judged.holds(Level::Causal), "{:?}", judged.levels);
         assert!(judged.holds(Level::Pram), "each session by itself is right");
-        assert!(Judged::of(&Comments::default(), &ran(Some(1))).holds(Level::Linearizable));
+        assert!(Judged::new(&Comments::default(), &ran(Some(1))).holds(Level::Linearizable));
     }
 }

@@ -156,7 +156,7 @@ mod tests {
         let read = |value| (9, CounterOperation::Read { key: 2 }, Ok(value));
         let broken = |[early, last]: [i64; 2]| {
             let ran = [add(0, Ok(0)), add(2, Ok(0)), read(early), add(1, Info("timeout".to_owned())), read(last)];
-            Judged::of(&Counter::default(), &ran).broken()
+            Judged::new(&Counter::default(), &ran).broken()
         };
         assert!(broken([0, 2]).is_empty() && broken([2, 3]).is_empty(), "a late read loses nothing");
         assert_eq!(broken([2, 1]), ["counter-too-low"]);

@@ -145,19 +145,19 @@ mod tests {
     fn the_answer_of_each_node_counts() {
         let write = (0, kv::KvOperation::Write { key: 3, value: 1 }, Ok(None));
         let read = |process, value| (process, kv::KvOperation::Read { key: 3 }, Ok(value));
-        assert_eq!(Judged::of(&Kv::default(), &[write, read(1, None), read(2, Some(1))]).broken().len(), 1);
+        assert_eq!(Judged::new(&Kv::default(), &[write, read(1, None), read(2, Some(1))]).broken().len(), 1);
     }
 
     #[test]
     fn a_write_missing_from_the_final_reads_is_lost() {
         let write = |value| (0, kv::KvOperation::Write { key: 3, value }, Ok(None));
         let read = |value| (1, kv::KvOperation::Read { key: 3 }, Ok(value));
-        let broken = |last| Judged::of(&Kv::default(), &[write(1), read(None), write(2), read(last)]).broken().len();
+        let broken = |last| Judged::new(&Kv::default(), &[write(1), read(None), write(2), read(last)]).broken().len();
         assert_eq!([Some(2), Some(1), None].map(broken), [0, 1, 1], "only the last read counts");
         let append = |piece| (0, append::AppendOperation::Append { key: 3, piece }, Ok(Vec::new()));
         let broken = |last: &[i64]| {
             let get = (1, append::AppendOperation::Get { key: 3 }, Ok(last.to_vec()));
-            Judged::of(&Append::default(), &[append(1), append(12), get]).broken().len()
+            Judged::new(&Append::default(), &[append(1), append(12), get]).broken().len()
         };
         assert_eq!([&[1, 12][..], &[12], &[1, 12, 12], &[12, 1]].map(broken), [0, 1, 1, 1]);
     }

@@ -152,10 +152,10 @@ mod tests {
             (process, load.read(1), Ok(found.to_vec()))
         };
         let forked = [write(0, 0), write(1, 1), read(2, [true, false]), read(3, [false, true])];
-        let judged = Judged::of(&load, &forked);
+        let judged = Judged::new(&load, &forked);
         assert_eq!(judged.broken(), ["long-fork"]);
         assert!(!judged.holds(Level::SnapshotIsolation) && judged.holds(Level::ParallelSnapshotIsolation));
-        let judged = Judged::of(&load, &[write(0, 0), read(2, [true, false]), write(1, 1), read(3, [true, true])]);
+        let judged = Judged::new(&load, &[write(0, 0), read(2, [true, false]), write(1, 1), read(3, [true, true])]);
         assert!(judged.broken().is_empty() && judged.holds(Level::StrictSerializable));
     }
 }

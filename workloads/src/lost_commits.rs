@@ -30,7 +30,7 @@ pub struct Commits {
 
 impl Commits {
     /// Compares the commits with the final reads.
-    pub fn of(history: &History) -> Commits {
+    pub fn new(history: &History) -> Commits {
         let finals = final_values(history, read_rounds::all(history));
         // The probes overwrite the registers, and with them the evidence.
         let unprobed = final_values(history, read_rounds::before_probes(history));
@@ -165,7 +165,7 @@ mod tests {
             let event = Event { index: None, time: None, process, event_type, function, key: None, value, error: None };
             history.push(event).unwrap();
         }
-        Commits::of(&history.finish()).lost
+        Commits::new(&history.finish()).lost
     }
 
     #[test]

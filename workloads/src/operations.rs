@@ -293,7 +293,7 @@ where
         let check = |(rule, judge): &(Rule, Judging<O, R>)| {
             let (log, judge) = (Arc::clone(&self.log), Arc::clone(judge));
             Check::claim(*rule, move |history, budget| {
-                match Calls::of(history, &log.lock().unwrap_or_else(PoisonError::into_inner)) {
+                match Calls::new(history, &log.lock().unwrap_or_else(PoisonError::into_inner)) {
                     Some(calls) => judge(history, &calls, budget),
                     None => unknown("typed rules judge only the runs of their own test"),
                 }
@@ -312,7 +312,7 @@ where
 
     fn figures(&self, history: &History) -> Vec<(&'static str, u64)> {
         let log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(calls) = Calls::of(history, &log) else { return Vec::new() };
+        let Some(calls) = Calls::new(history, &log) else { return Vec::new() };
         let figure = |(goal, is_reached): &(Rule, Reaching<O, R>)| {
             Some((crate::interned(&time_figure(goal.name)), rules::reached_at(&calls, &**is_reached)?))
         };

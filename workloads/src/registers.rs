@@ -222,9 +222,9 @@ mod tests {
     fn a_write_replaced_by_an_older_one_is_lost() {
         let write = |value| (0, RegistersOperation::Write { key: 3, value }, Ok(None));
         let read = |value| (1, RegistersOperation::Read { key: 3 }, Ok(value));
-        let lost = Judged::of(&Registers::default(), &[write(1), write(2), read(Some(1))]);
+        let lost = Judged::new(&Registers::default(), &[write(1), write(2), read(Some(1))]);
         assert_eq!(lost.broken(), ["stale-read"]);
-        let late = Judged::of(&Registers::default(), &[write(1), write(2), read(Some(1)), write(3), read(Some(3))]);
+        let late = Judged::new(&Registers::default(), &[write(1), write(2), read(Some(1)), write(3), read(Some(3))]);
         assert!(late.broken().is_empty() && !late.holds(Level::Linearizable), "late is not lost");
     }
 
@@ -233,7 +233,7 @@ mod tests {
         let judged = |value| {
             let write = (0, RegistersOperation::Write { key: 3, value: 1 }, Ok(None));
             let delete = (0, RegistersOperation::Delete { key: 3 }, Ok(None));
-            Judged::of(
+            Judged::new(
                 &Registers::with_deletes(),
                 &[write, delete, (1, RegistersOperation::Read { key: 3 }, Ok(value))],
             )

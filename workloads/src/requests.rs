@@ -257,11 +257,12 @@ impl Workload for Requests {
             let per_hundred = attempts.iter().sum::<i64>() * 100 / attempts.len() as i64;
             figures.push(("attempts-per-100-answers", per_hundred.unsigned_abs()));
         }
-        let load = Load::of(history);
+        let load = Load::new(history);
         for (class, names) in Class::ALL.iter().zip(LATENCIES) {
             let of_class = load.attempts.iter().filter(|attempt| *attempt.class == *class.name());
             let answered = of_class.filter(|attempt| attempt.outcome == AttemptOutcome::Ok);
-            let times = Distribution::of(answered.filter_map(|one| Some(one.end?.saturating_sub(one.start))).collect());
+            let times =
+                Distribution::new(answered.filter_map(|one| Some(one.end?.saturating_sub(one.start))).collect());
             let percentiles = [50, 99].into_iter().filter_map(|percent| times.percentile(percent));
             figures.extend(names.into_iter().zip(percentiles));
         }

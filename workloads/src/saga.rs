@@ -301,7 +301,7 @@ mod tests {
     fn broken(end: crate::Outcome<SagaAnswer>, effects: &[Effect]) -> Vec<&'static str> {
         let place = (0, SagaOperation::Place { order: 7, refused: None, item: None }, end);
         let look = (1, SagaOperation::Look { order: 7, last: true }, Ok(SagaAnswer::Effects(effects.to_vec())));
-        Judged::of(&Saga::default(), &[place, look]).rules.swap_remove(0).1
+        Judged::new(&Saga::default(), &[place, look]).rules.swap_remove(0).1
     }
 
     #[test]
@@ -312,7 +312,7 @@ mod tests {
                 (1, SagaOperation::Look { order: 7, last }, Ok(SagaAnswer::Effects(effects.to_vec())))
             };
             let place = (0, SagaOperation::Place { order: 7, refused: None, item: None }, end);
-            Judged::of(&Saga::default(), &[place, look(false, seen), look(true, &whole)]).broken()
+            Judged::new(&Saga::default(), &[place, look(false, seen), look(true, &whole)]).broken()
         };
 
         assert!(broken(Ok(SagaAnswer::Done), &whole).is_empty());

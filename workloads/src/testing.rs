@@ -101,7 +101,7 @@ pub(crate) struct Judged {
 }
 
 impl Judged {
-    pub(crate) fn of<W: Workload>(workload: &W, ran: &[Ran<W>]) -> Judged {
+    pub(crate) fn new<W: Workload>(workload: &W, ran: &[Ran<W>]) -> Judged {
         let (history, budget) = (history::<W>(ran), Budget::default());
         let mut judged = Judged::default();
         for one in workload.checks() {

@@ -196,7 +196,7 @@ impl<O: Objects> Workload for Transactional<O> {
     }
 
     fn checks_on_request(&self) -> Vec<Check> {
-        vec![Check::claim(WRITES_KEPT, |history, _| Commits::of(history).verdict())]
+        vec![Check::claim(WRITES_KEPT, |history, _| Commits::new(history).verdict())]
     }
 }
 
@@ -216,7 +216,7 @@ mod tests {
             let both = Transaction { steps: vec![O::write(0, 1), O::write(1, 2)] };
             let look = Transaction { steps: vec![Step::Read(0), Step::Read(1)] };
             let seen = vec![found(1), second];
-            Judged::of(&workload, &[(0, both, Ok(vec![Found::Nothing; 2])), (1, look, Ok(seen))])
+            Judged::new(&workload, &[(0, both, Ok(vec![Found::Nothing; 2])), (1, look, Ok(seen))])
         };
         assert!(judged(found(2)).holds(Level::StrictSerializable));
         let half = judged(Found::Nothing);
@@ -231,7 +231,7 @@ mod tests {
             let seen = vec![Found::List(first.to_vec()), Found::List(second.to_vec())];
             let done = vec![Found::Nothing; 2];
             let ran = [(0, both(1, 2), Ok(done.clone())), (1, both(3, 4), Ok(done)), (2, look.clone(), Ok(seen))];
-            Judged::of(&ListAppend::default(), &ran)
+            Judged::new(&ListAppend::default(), &ran)
         };
         let right = judged(&[1, 3], &[2, 4]);
         assert!(right.holds(Level::ReadCommitted) && right.broken().is_empty());

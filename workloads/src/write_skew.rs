@@ -261,11 +261,11 @@ mod tests {
         let look = |found: [i64; 2]| (2, WriteSkewOperation::Look { pair: 0 }, Ok(found.map(Found::Number).to_vec()));
         let left = vec![Found::Nothing; 3];
         let first = (0, leave(0, 1), Ok(left.clone()));
-        let judged = Judged::of(&WriteSkew::default(), &[first.clone(), (1, leave(1, 2), Ok(left)), look([-1, -2])]);
+        let judged = Judged::new(&WriteSkew::default(), &[first.clone(), (1, leave(1, 2), Ok(left)), look([-1, -2])]);
         assert_eq!(judged.broken(), ["write-skew"]);
         assert!(!judged.holds(Level::Serializable) && judged.holds(Level::SnapshotIsolation), "{:?}", judged.levels);
         let stayed = (1, leave(1, 2), Ok(vec![Found::Number(-1), Found::Nothing]));
-        let judged = Judged::of(&WriteSkew::default(), &[first, stayed]);
+        let judged = Judged::new(&WriteSkew::default(), &[first, stayed]);
         assert!(judged.broken().is_empty() && judged.holds(Level::StrictSerializable));
     }
 }

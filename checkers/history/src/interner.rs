@@ -111,8 +111,8 @@ impl Interner {
     #[inline]
     pub fn item(&self, id: ValueId) -> Item<'_> {
         match &self.values[id.0 as usize] {
-            Stored::Plain(value) => Item::of_plain(value).expect("lists and maps are packed"),
-            Stored::Packed { at, length, .. } => Item::of_packed(&self.packed[*at..at + *length as usize]),
+            Stored::Plain(value) => Item::from_plain(value).expect("lists and maps are packed"),
+            Stored::Packed { at, length, .. } => Item::from_packed(&self.packed[*at..at + *length as usize]),
         }
     }
 

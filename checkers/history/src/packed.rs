@@ -61,7 +61,7 @@ impl<'a> Item<'a> {
 
     /// Borrows a value other than a list or map; returns `None` for those two.
     #[inline]
-    pub fn of_plain(value: &'a Value) -> Option<Item<'a>> {
+    pub fn from_plain(value: &'a Value) -> Option<Item<'a>> {
         Some(match value {
             Value::Nil => Item::Nil,
             Value::Bool(truth) => Item::Bool(*truth),
@@ -74,7 +74,7 @@ impl<'a> Item<'a> {
 
     /// Decodes a packed value.
     #[inline]
-    pub fn of_packed(mut bytes: &'a [u8]) -> Item<'a> {
+    pub fn from_packed(mut bytes: &'a [u8]) -> Item<'a> {
         next_item(&mut bytes)
     }
 }
@@ -439,7 +439,7 @@ mod tests {
         #[test]
         fn packing_round_trips(value in a_value()) {
             let bytes = packed(&value);
-            prop_assert_eq!(Item::of_packed(&bytes).to_value(), value);
+            prop_assert_eq!(Item::from_packed(&bytes).to_value(), value);
         }
 
         #[test]
@@ -448,7 +448,7 @@ mod tests {
         ) {
             let others = [&items[..common.min(items.len())], &others].concat();
             let (one, two) = (packed(&Value::List(items.clone().into())), packed(&Value::List(others.clone().into())));
-            let (Item::List(one), Item::List(two)) = (Item::of_packed(&one), Item::of_packed(&two)) else {
+            let (Item::List(one), Item::List(two)) = (Item::from_packed(&one), Item::from_packed(&two)) else {
                 panic!("lists are lists")
             };
             prop_assert_eq!(two.starts_with(one), others.starts_with(&items));

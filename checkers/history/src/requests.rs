@@ -62,7 +62,7 @@ pub struct Trigger {
 impl Trigger {
     /// Lasts from the start of the first fault to the end of the last one. If a fault never ended, neither does the
     /// trigger.
-    pub fn of_faults(starts: impl Iterator<Item = u64>, ends: impl Iterator<Item = u64>) -> Option<Trigger> {
+    pub fn for_faults(starts: impl Iterator<Item = u64>, ends: impl Iterator<Item = u64>) -> Option<Trigger> {
         let (starts, ends): (Vec<u64>, Vec<u64>) = (starts.collect(), ends.collect());
         let end = ends.iter().copied().max().filter(|_| ends.len() >= starts.len());
         Some(Trigger { start: starts.into_iter().min()?, end })

@@ -166,7 +166,7 @@ impl Test {
 }
 
 impl Take {
-    pub(crate) fn of(slot: Slot, path: &str) -> Take {
+    pub(crate) fn new(slot: Slot, path: &str) -> Take {
         Take { slot, part: None, paths: vec![path.to_owned()] }
     }
 }

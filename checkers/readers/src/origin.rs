@@ -105,7 +105,7 @@ impl<'a> Origin<'a> {
 
     /// Decompresses and decodes a source.
     pub(super) fn text(self, source: &mut (dyn Read + Send)) -> Result<Text<'_>, ReadError> {
-        Text::of(source).map_err(|error| match error.kind() {
+        Text::new(source).map_err(|error| match error.kind() {
             io::ErrorKind::TimedOut => self.over_budget(Limit::Time, 0, 0, START),
             _ => self.io(error),
         })

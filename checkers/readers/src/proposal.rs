@@ -191,7 +191,7 @@ impl Proposer {
 
             let is_unused = match leaf.role {
                 Role::Of(Column::Index) => is_foreign(),
-                Role::Of(Column::Time) => is_foreign() && Timestamp::of(&cell.text(), field.unit).is_none(),
+                Role::Of(Column::Time) => is_foreign() && Timestamp::new(&cell.text(), field.unit).is_none(),
                 _ => false,
             };
             if is_unused && !cell.is_empty() && cell.text() != NOT_RECORDED {

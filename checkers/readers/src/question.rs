@@ -100,7 +100,7 @@ impl OpenQuestion {
         }
     }
 
-    pub(crate) fn of_result(
+    pub(crate) fn for_result(
         finding: String,
         function: &str,
         assumed: &'static str,
@@ -109,12 +109,12 @@ impl OpenQuestion {
         OpenQuestion::new(finding, &result_subject(function), assumed, others)
     }
 
-    pub(crate) fn of_unused_result(function: &str, index: u64) -> OpenQuestion {
+    pub(crate) fn for_unused_result(function: &str, index: u64) -> OpenQuestion {
         let finding = format!("the {function} #{index} has a result that this check does not use");
-        OpenQuestion::of_result(finding, function, IGNORED, &[])
+        OpenQuestion::for_result(finding, function, IGNORED, &[])
     }
 
-    pub(crate) fn of_argument(operation: Operation<'_>, doubt: &str) -> OpenQuestion {
+    pub(crate) fn for_argument(operation: Operation<'_>, doubt: &str) -> OpenQuestion {
         let function = operation.function();
         let argument = operation.argument().to_string();
         let finding =
@@ -144,7 +144,7 @@ impl OpenQuestion {
 
     /// False if no operation on the object of this one raises the question.
     pub fn may_concern(&self, operation: Operation<'_>) -> bool {
-        let object = operation.key_id().and_then(|key| Objects::of(operation.history().item(key)));
+        let object = operation.key_id().and_then(|key| Objects::hash_of_key(operation.history().item(key)));
         self.objects.as_ref().is_none_or(|objects| objects.may_contain(object))
     }
 
@@ -175,22 +175,22 @@ impl OpenQuestion {
     }
 
     /// Without its flag, a refused write counts as applied, and a proof may blame it.
-    pub(crate) fn of_omitted_part(function: &str, path: &str, zero: &Value) -> OpenQuestion {
+    pub(crate) fn for_omitted_part(function: &str, path: &str, zero: &Value) -> OpenQuestion {
         let finding = format!("one {function} lacks the `{path}` that others have, which may stand for {zero}");
         let for_invalid = if *zero == Value::Bool(false) { Stake::Open } else { Stake::Tried };
         OpenQuestion::new(finding, OMITTED, IGNORED, &[ZERO, "info"]).at_stake(Stake::Tried, for_invalid)
     }
 
     /// About a read whose nil the model does not judge.
-    pub fn of_empty_read(read: Operation<'_>) -> OpenQuestion {
+    pub fn for_empty_read(read: Operation<'_>) -> OpenQuestion {
         let function = read.function();
         let index = read.index();
         let finding =
             format!("the {function} #{index} found nothing, but this model needs a list or a number as its result");
-        OpenQuestion::of_result(finding, function, IGNORED, &[]).at_stake(Stake::Open, Stake::None)
+        OpenQuestion::for_result(finding, function, IGNORED, &[]).at_stake(Stake::Open, Stake::None)
     }
 
-    pub(crate) fn of_line(error: ReadError) -> OpenQuestion {
+    pub(crate) fn for_line(error: ReadError) -> OpenQuestion {
         let finding = match error {
             ReadError::Malformed { place, problem, .. } => format!("line {}: {problem}", place.line),
             other => other.to_string(),
@@ -198,7 +198,7 @@ impl OpenQuestion {
         OpenQuestion::new(finding, "unreadable", IGNORED, &[]).at_stake(Stake::Open, Stake::Open)
     }
 
-    pub(crate) fn of_missing_answer(function: &str) -> OpenQuestion {
+    pub(crate) fn for_missing_answer(function: &str) -> OpenQuestion {
         let finding = format!("a {function} has no field with its answer, and was taken to return nil");
         OpenQuestion::new(finding, NO_ANSWER, "nil", &["info"])
     }

@@ -69,7 +69,7 @@ impl Renaming {
         }
     }
 
-    pub(super) fn of_mapping(mapping: Mapping) -> Renaming {
+    pub(super) fn from_mapping(mapping: Mapping) -> Renaming {
         Renaming { names: mapping.outer_names(), mapping: Some(Arc::new(mapping)), ..Renaming::NONE }
     }
 

@@ -44,7 +44,7 @@ impl Reader {
     pub fn with_mapping(self, mapping: Mapping) -> Reader {
         let order = self.order.or(mapping.order);
         let target = self.renaming.target;
-        Reader { renaming: Renaming::of_mapping(mapping), order, ..self }.with_target(target)
+        Reader { renaming: Renaming::from_mapping(mapping), order, ..self }.with_target(target)
     }
 
     /// The mapping that the reader obeys.

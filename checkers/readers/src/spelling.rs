@@ -33,8 +33,8 @@ pub(super) fn unify(mut history: History, has_bare_values: bool) -> History {
     // Offsets of log messages, and leases and revisions of etcd, are numbers unrelated to the values.
     if !functions().take(100).any(|function| matches!(function, "send" | "poll" | "etcd")) {
         let writes = history.operations().filter(|operation| !matches!(operation.function(), "read" | "get"));
-        let written = Spellings::of(&history, writes.map(Operation::argument_id));
-        let all = Spellings::of(&history, history.operations().flat_map(|one| [one.argument_id(), one.result_id()]));
+        let written = Spellings::new(&history, writes.map(Operation::argument_id));
+        let all = Spellings::new(&history, history.operations().flat_map(|one| [one.argument_id(), one.result_id()]));
         let is_one = written.value_in_both().is_none();
         let counts =
             if is_one { "both are the same value" } else { "these are different values, because both were written" };
@@ -111,7 +111,7 @@ struct Spellings {
 }
 
 impl Spellings {
-    fn of(history: &History, values: impl Iterator<Item = ValueId>) -> Spellings {
+    fn new(history: &History, values: impl Iterator<Item = ValueId>) -> Spellings {
         let mut found = Spellings::default();
         let distinct: FxHashSet<ValueId> = values.collect();
         distinct.into_iter().for_each(|id| found.add(history.item(id)));

@@ -22,7 +22,7 @@ pub(crate) fn read_all(
 ) -> Result<(), ReadError> {
     let mut undecoded = head;
     let mut text = decode(&mut undecoded, true);
-    let scanner = Scanner::of(&mut text, vocabulary, origin.reader, options.whole_lines);
+    let scanner = Scanner::new(&mut text, vocabulary, origin.reader, options.whole_lines);
     let head = [std::mem::take(&mut text).into_bytes(), undecoded].concat();
     let mut pieces = Pieces::new(head, rest, PIECE).of_whole_lines(options.whole_lines);
     let (mut state, mut start, mut bytes, mut tried, mut read) = (scanner.beginning(), (0, 0), Vec::new(), 0, 0);

@@ -82,9 +82,9 @@ impl KeyNumbers {
 }
 
 impl Accesses {
-    pub(crate) fn of(history: &History, limits: &Limits) -> Result<Result<Accesses, Exhausted>, ModelMismatch> {
+    pub(crate) fn new(history: &History, limits: &Limits) -> Result<Result<Accesses, Exhausted>, ModelMismatch> {
         if Workload::guess(history) == Some(Workload::ListAppend) {
-            return Accesses::of_lists(history, limits);
+            return Accesses::for_lists(history, limits);
         }
         let transactions = history.operations().any(|operation| operation.function() == "txn");
         let nested = transactions || history.operations().any(|operation| operation.function() == "cas");
@@ -142,8 +142,8 @@ impl Accesses {
     }
 
     /// Treats each element of a list as a register that is nil until the element is appended.
-    fn of_lists(history: &History, limits: &Limits) -> Result<Result<Accesses, Exhausted>, ModelMismatch> {
-        let mut elements = Elements::of(history)?;
+    fn for_lists(history: &History, limits: &Limits) -> Result<Result<Accesses, Exhausted>, ModelMismatch> {
+        let mut elements = Elements::new(history)?;
         let mut interner = Interner::default();
         let mut ids: FxHashMap<u32, u32> = FxHashMap::default();
         let (mut starts, mut all) = (vec![0_u32], Vec::<Access>::new());

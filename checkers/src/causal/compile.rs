@@ -43,12 +43,12 @@ pub(super) fn compile(
     initial: &Value,
     limits: &Limits,
 ) -> Result<Result<Compiled, Exhausted>, ModelMismatch> {
-    let accesses = match Accesses::of(history, limits)? {
+    let accesses = match Accesses::new(history, limits)? {
         Ok(accesses) => accesses,
         Err(over) => return Ok(Err(over)),
     };
     let initial = accesses.id_of(history, initial);
-    let writers = Writers::of(history, &accesses, initial);
+    let writers = Writers::new(history, &accesses, initial);
     let matcher = Matcher { history, initial, accesses: &accesses, writers: &writers };
     let read = match matcher.compile(limits) {
         Ok(read) => read,
@@ -57,7 +57,7 @@ pub(super) fn compile(
     drop(writers);
     let (reads, direct) = read;
     let keys = accesses.keys.clone();
-    Ok(Ok(Compiled { reads_from: ReadsFrom::of(history, accesses, reads), direct, initial, keys }))
+    Ok(Ok(Compiled { reads_from: ReadsFrom::new(history, accesses, reads), direct, initial, keys }))
 }
 
 /// The source of one read.

@@ -39,7 +39,7 @@ pub(super) fn check(
     convergence: bool,
     found: &mut Vec<Violation>,
 ) -> Result<(), Exhausted> {
-    let Conflicts { initial, pairs } = match Conflicts::of(sessions, limits) {
+    let Conflicts { initial, pairs } = match Conflicts::new(sessions, limits) {
         Ok(conflicts) => conflicts,
         Err(stopped) => {
             found.push(cyclic_co(sessions, stopped, limits)?);
@@ -103,7 +103,7 @@ struct Conflicts {
 }
 
 impl Conflicts {
-    fn of(sessions: &Sessions, limits: &Limits) -> Result<Conflicts, Stopped> {
+    fn new(sessions: &Sessions, limits: &Limits) -> Result<Conflicts, Stopped> {
         let mut initial = Vec::new();
         let mut pairs: Vec<(Node, Node)> = Vec::new();
         let mut compact_at = 1 << 20;
@@ -175,7 +175,7 @@ fn overwritten(sessions: &Sessions, pairs: &[(Node, Node)], limits: &Limits) -> 
 
 /// Returns all reads that show WriteCORead or WriteCOInitRead: the reader, the key, and the source of the read.
 pub(super) fn broken_reads(sessions: &Sessions, limits: &Limits) -> Result<Vec<(Node, u32, Node)>, Stopped> {
-    let conflicts = Conflicts::of(sessions, limits)?;
+    let conflicts = Conflicts::new(sessions, limits)?;
     let edges = Edges::into_nodes(sessions.len(), &conflicts.pairs);
     let mut progress = limits.start_phase("searching for a cycle of causal order and conflicts", sessions.len());
     let relation = Relation::causal(sessions).with(&edges);
@@ -217,7 +217,7 @@ fn cyclic_cf(sessions: &Sessions, edges: &Edges, cycle: &[Node], limits: &Limits
     Ok(Violation {
         name: "CyclicCF",
         support: support.collect(),
-        cycle: violation::steps(sessions, &path, &Inferences::of(&inferences)),
+        cycle: violation::steps(sessions, &path, &Inferences::new(&inferences)),
         beside: Vec::new(),
     })
 }

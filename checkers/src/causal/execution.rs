@@ -117,7 +117,7 @@ impl Execution {
 }
 
 impl ReadsFrom {
-    pub(crate) fn of(history: &History, accesses: Accesses, mut reads: Reads) -> ReadsFrom {
+    pub(crate) fn new(history: &History, accesses: Accesses, mut reads: Reads) -> ReadsFrom {
         if reads.choices.is_empty() {
             let execution = sessions(history, &accesses, &mut reads, None);
             return ReadsFrom { execution, reads: Reads::default(), accesses: None };

@@ -312,7 +312,7 @@ impl<'a> View<'a> {
                 why: StepReason::Conflict { key: known.key, reader: known.reader },
             })
             .collect();
-        let mut cycle = violation::steps(self.sessions, path, &Inferences::of(&inferences));
+        let mut cycle = violation::steps(self.sessions, path, &Inferences::new(&inferences));
         if let &[only] = &inferred[..] {
             // The remaining steps lead from the returned write to the write that the read must know.
             cycle.retain(|step| !matches!(step.why, StepReason::Conflict { .. }));

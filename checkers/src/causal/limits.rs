@@ -33,7 +33,7 @@ enum Resource {
 }
 
 impl Limits {
-    pub(crate) fn of(budget: &Budget) -> Limits {
+    pub(crate) fn new(budget: &Budget) -> Limits {
         Limits {
             configurations: budget.configurations,
             bytes: budget.bytes.unwrap_or(u64::MAX),
@@ -130,7 +130,7 @@ mod tests {
 
     #[test]
     fn without_a_deadline_there_is_no_time_limit() {
-        let limits = Limits::of(&Budget::of_configurations(1));
+        let limits = Limits::new(&Budget::of_configurations(1));
         let mut progress = limits.start_phase("counting", 100_000);
         assert!((0..100_000).all(|_| progress.step().is_ok()));
         assert!(progress.check_bytes(u64::MAX).is_ok());
@@ -140,7 +140,7 @@ mod tests {
     fn messages_name_the_limit_the_progress_and_a_remedy() {
         let late = Budget { deadline: Some(Instant::now()), bytes: Some(1 << 20), ..Budget::of_configurations(1) };
         std::hint::black_box(std::iter::repeat_n(0, 1_000_000).sum::<u64>());
-        let limits = Limits::of(&late);
+        let limits = Limits::new(&late);
         let mut progress = limits.start_phase("counting sheep", 7);
         let over = (0..1_000_000_u32).find_map(|_| progress.step().err()).expect("the deadline is over");
         assert!(over.reason().starts_with("the time limit was reached while counting sheep, at "), "{}", over.reason());

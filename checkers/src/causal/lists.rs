@@ -33,7 +33,7 @@ type Micro<'a> = (bool, &'a Value, &'a Value);
 type ElementAccess<'a> = (bool, u32, &'a Value);
 
 impl<'a> Elements<'a> {
-    pub(crate) fn of(history: &'a History) -> Result<Elements<'a>, ModelMismatch> {
+    pub(crate) fn new(history: &'a History) -> Result<Elements<'a>, ModelMismatch> {
         let mut elements = Elements::default();
         for operation in history.operations() {
             for (appends, list, value) in micro_operations(operation)? {

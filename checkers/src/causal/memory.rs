@@ -188,7 +188,7 @@ impl View<'_> {
         limits: &Limits,
     ) -> Violation {
         let sessions = self.sessions;
-        let known = Inferences::of(inferences);
+        let known = Inferences::new(inferences);
         let mut cycle = violation::steps(sessions, path, &known);
         cycle.extend(closing);
         let sweep = |at: usize| sweeps.iter().rev().find(|&&begin| begin <= at).copied().unwrap_or(0);

@@ -136,7 +136,7 @@ fn find_cycle(sessions: &Sessions, own: &[Conflict], limits: &Limits) -> Result<
     };
     let path = violation::shortened(&relation, &cycle, limits);
     let inferences: Vec<Inference> = own.iter().map(|conflict| conflict.inference()).collect();
-    let cycle = violation::steps(sessions, &path, &Inferences::of(&inferences));
+    let cycle = violation::steps(sessions, &path, &Inferences::new(&inferences));
     let before = |step: &Step| match step.why {
         StepReason::Conflict { reader, .. } => violation::causal_path(sessions, step.from, reader),
         _ => None,

@@ -43,7 +43,7 @@ impl Saturated {
             edges: Edges::into_nodes(sessions.len(), &[]),
             pasts: Vec::new(),
             width: sessions.count(),
-            readers: Readers::of(sessions),
+            readers: Readers::new(sessions),
             due: sessions.ended.clone(),
         }
     }
@@ -61,7 +61,7 @@ pub(super) struct Readers {
 }
 
 impl Readers {
-    fn of(sessions: &Sessions) -> Readers {
+    fn new(sessions: &Sessions) -> Readers {
         let write_slots = sessions.write_slots();
         let mut pairs: Vec<(u32, Node)> = Vec::new();
         for node in 0..sessions.len() as Node {
@@ -102,7 +102,7 @@ pub(super) fn saturate(sessions: &Sessions, limits: &Limits) -> Result<Result<Sa
     let mut saturation = Saturation {
         sessions,
         width,
-        readers: Readers::of(sessions),
+        readers: Readers::new(sessions),
         inferences: Vec::new(),
         pasts: Vec::new(),
         grown: vec![true; sessions.len()],
@@ -240,7 +240,7 @@ impl Saturation<'_> {
 
     /// Builds the violation for a cycle, with the steps that justify its inferences.
     fn found(&self, path: &[(Node, Node, super::order::EdgeKind)], limits: &Limits) -> Violation {
-        let known = Inferences::of(&self.inferences);
+        let known = Inferences::new(&self.inferences);
         let cycle = violation::steps(self.sessions, path, &known);
         let support = known.support(
             &cycle,

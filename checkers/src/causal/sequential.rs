@@ -235,7 +235,7 @@ mod tests {
 
     #[test]
     fn saturation_and_schedule_match_a_plain_search() {
-        let limits = Limits::of(&Budget::default());
+        let limits = Limits::new(&Budget::default());
         let histories = crate::effort::histories(30_000);
         let [mut cycles, mut put_together, mut searched, mut impossible] = [0; 4];
         for seed in 0..histories {

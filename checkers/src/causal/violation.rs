@@ -87,7 +87,7 @@ pub(super) struct Inferences<'a> {
 }
 
 impl<'a> Inferences<'a> {
-    pub(crate) fn of(all: &'a [Inference]) -> Inferences<'a> {
+    pub(crate) fn new(all: &'a [Inference]) -> Inferences<'a> {
         let mut first = FxHashMap::default();
         for (at, inference) in all.iter().enumerate() {
             first.entry((inference.from, inference.to)).or_insert(at);

@@ -41,7 +41,7 @@ pub(super) struct Writers {
 }
 
 impl Writers {
-    pub(crate) fn of(history: &History, accesses: &Accesses, initial: u32) -> Writers {
+    pub(crate) fn new(history: &History, accesses: &Accesses, initial: u32) -> Writers {
         let nobody = (NONE, WriteRecord { row: NONE, failed: true, momentary: false, repeated: false });
         let mut writers = Writers {
             first: vec![nobody; accesses.values],

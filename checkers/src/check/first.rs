@@ -68,7 +68,7 @@ impl Answer {
 
 fn put_earliest_first(verdict: Option<&mut Verdict>, history: &History, question: &Question, budget: &Budget) {
     let Some(Verdict::Invalid(anomalies)) = verdict else { return };
-    if let Some(search) = PrefixSearch::of(question, history) {
+    if let Some(search) = PrefixSearch::new(question, history) {
         *anomalies = search.first(history, std::mem::take(anomalies), &for_prefixes(budget, history, question));
     }
     // Anomalies without operations come last.
@@ -236,7 +236,7 @@ const LONGEST_IF_SLOW: usize = 20_000;
 
 impl PrefixSearch<'_> {
     /// Returns `None` if a valid history may have an invalid prefix, or if the search would take too long.
-    fn of<'a>(question: &'a Question, history: &History) -> Option<PrefixSearch<'a>> {
+    fn new<'a>(question: &'a Question, history: &History) -> Option<PrefixSearch<'a>> {
         let is_searchable = match (question.subject, question.consistency) {
             (_, Consistency::Level(Level::Eventual)) => false,
             // A prefix has operations without an output, which a user's model need not expect.
@@ -369,7 +369,7 @@ impl PrefixSearch<'_> {
         let mut all = AllWrong { operations: Vec::new(), is_complete: true };
         let mut done: FxHashSet<Option<ValueId>> = FxHashSet::default();
         loop {
-            let remaining = Subset::of(history, |id| !done.contains(&history.operation(id).key_id()));
+            let remaining = Subset::new(history, |id| !done.contains(&history.operation(id).key_id()));
             let Ok(found) = self.anomalies_of(&remaining.history, budget) else {
                 all.is_complete = false;
                 return all;
@@ -377,7 +377,7 @@ impl PrefixSearch<'_> {
             let Verdict::Invalid(found) = remaining.translate(Verdict::Invalid(found)) else { return all };
             let Some(first) = found.first() else { return all };
             let key = history.operation(first.proof[0]).key_id();
-            let object = Subset::of(history, |id| history.operation(id).key_id() == key);
+            let object = Subset::new(history, |id| history.operation(id).key_id() == key);
             all.is_complete &= self.all_of_object(&object, budget, &mut all.operations);
             done.insert(key);
         }

@@ -25,7 +25,7 @@ impl<'a> InitialByKey<'a> {
 
     /// Returns the initial values if the question has a map that names a key of the history. A map that names no key,
     /// or that some operation reads or writes as a whole, is the one initial value of all keys.
-    pub fn of(history: &History, question: &'a Question) -> Option<InitialByKey<'a>> {
+    pub fn new(history: &History, question: &'a Question) -> Option<InitialByKey<'a>> {
         let Some(whole @ Value::Map(entries)) = &question.initial else { return None };
         let has_registers = has_registers(history, question);
         let initial = InitialByKey { values: entries.iter().map(|(key, value)| (name(key), value)).collect() };
@@ -67,7 +67,7 @@ pub(super) fn translated(history: &History, question: &Question) -> Option<(Hist
         return None;
     }
 
-    if let Some(initial) = InitialByKey::of(history, question) {
+    if let Some(initial) = InitialByKey::new(history, question) {
         return Some((initial.marked(history), question.starting_at(marker())));
     }
 
@@ -85,7 +85,7 @@ pub(super) fn translated(history: &History, question: &Question) -> Option<(Hist
 fn has_registers(history: &History, question: &Question) -> bool {
     match question.subject {
         Subject::Objects(model) if model.kind() == ModelKind::MultiRegister => true,
-        Subject::Objects(model) => model.is_register() && VersionedRegister::of(history, None).is_none(),
+        Subject::Objects(model) => model.is_register() && VersionedRegister::new(history, None).is_none(),
         subject => subject == Subject::Transactions(Workload::RwRegister),
     }
 }

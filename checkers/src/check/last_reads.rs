@@ -30,7 +30,7 @@ pub(super) fn judge(history: &History, initial: Option<&Value>) -> Verdict {
     let verdict = if early.is_empty() {
         convergence::check(history, initial, quiet)
     } else {
-        let subset = Subset::of(history, |id| !early.contains(&id));
+        let subset = Subset::new(history, |id| !early.contains(&id));
         subset.translate(convergence::check(&subset.history, initial, quiet))
     };
     match verdict {

@@ -44,14 +44,14 @@ pub(super) fn judge<'h>(
     }
     let by_elements = match &mut elements.case {
         Some(case) => case.check(level),
-        none => none.insert(causal::Case::of(history, None, *budget)?).check(level),
+        none => none.insert(causal::Case::new(history, None, *budget)?).check(level),
     };
     if by_elements != Verdict::Valid || level == Level::ReadYourWrites {
         return Ok(by_elements);
     }
     // Single elements show which appends a session misses, but not in which order it sees the others, nor which of them
     // belong to one transaction.
-    let observations = || elements.observations.get_or_init(|| Observations::of(history));
+    let observations = || elements.observations.get_or_init(|| Observations::new(history));
     let missed = || elements.missed.get_or_init(|| observations().missed());
     let found = match level {
         Level::MonotonicReads => observations().against_earlier_reads().or_else(|| missed().clone()),

@@ -47,7 +47,7 @@ pub fn check(history: &History, question: &Question, budget: &Budget) -> Result<
         None => question.decide(history, budget)?,
     };
     match history.unjudged().filter(|part| part.is_dropped || question.uses_only_values(history)) {
-        Some(part) if answer.verdict == Verdict::Valid => Ok(Answer::of(Verdict::without(part))),
+        Some(part) if answer.verdict == Verdict::Valid => Ok(Answer::new(Verdict::without(part))),
         _ => Ok(answer),
     }
 }
@@ -72,7 +72,7 @@ pub(crate) fn check_by_commits(history: &History, question: &Question) -> Result
     fingerprint.add(level, verdict);
     fingerprint.require_sessions(history, question.consistency);
     let verdict = fingerprint.judged(level);
-    Ok(Answer { fingerprint, ..Answer::of(verdict) })
+    Ok(Answer { fingerprint, ..Answer::new(verdict) })
 }
 
 impl Question {
@@ -134,7 +134,7 @@ impl Question {
                 return Ok(Answer {
                     figures: report.figures,
                     undecided: report.undecided,
-                    ..Answer::of(report.verdict)
+                    ..Answer::new(report.verdict)
                 });
             }
             (Subject::Objects(model), _) if self.has_versions(history) => {
@@ -157,12 +157,12 @@ impl Question {
             }
             None => 0,
         };
-        Ok(Answer { fingerprint: known, unrecorded_reads, ..Answer::of(verdict) })
+        Ok(Answer { fingerprint: known, unrecorded_reads, ..Answer::new(verdict) })
     }
 
     /// True if the history is judged as one of registers with versions, which its operations show.
     pub fn has_versions(&self, history: &History) -> bool {
-        self.subject.model_kind() == Some(ModelKind::Register) && VersionedRegister::of(history, None).is_some()
+        self.subject.model_kind() == Some(ModelKind::Register) && VersionedRegister::new(history, None).is_some()
     }
 
     /// See [`settled`](super::settled). Returns `None` unless the question is about linearizable objects that fit.

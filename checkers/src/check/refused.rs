@@ -23,7 +23,7 @@ pub(super) fn without(history: &History) -> Option<Subset> {
     // Most histories contain no `false` at all.
     history.id_of(&Value::Bool(false))?;
     let has_refused = history.operations().any(is_refused);
-    has_refused.then(|| Subset::of(history, |id| !is_refused(history.operation(id))))
+    has_refused.then(|| Subset::new(history, |id| !is_refused(history.operation(id))))
 }
 
 /// Checks objects for linearizability; for registers, including the observation of each refused `cas`.
@@ -42,7 +42,7 @@ fn with_refusals(
     initial: Option<&Value>,
     budget: &Budget,
 ) -> Result<Verdict, ModelMismatch> {
-    let knows_refusals = || model.kind() == ModelKind::Store || VersionedRegister::of(history, None).is_some();
+    let knows_refusals = || model.kind() == ModelKind::Store || VersionedRegister::new(history, None).is_some();
     let Some(subset) = without(history).filter(|_| !knows_refusals()) else {
         return (model.row().check)(history, initial, *budget);
     };
@@ -52,7 +52,7 @@ fn with_refusals(
         return Ok(verdict);
     }
 
-    linearizability::check_keys_with(history, &RegisterWithResults::of(history, initial), *budget)
+    linearizability::check_keys_with(history, &RegisterWithResults::new(history, initial), *budget)
 }
 
 /// A register whose `cas` returns true only if it found the expected value.
@@ -63,7 +63,7 @@ pub(crate) struct RegisterWithResults {
 }
 
 impl RegisterWithResults {
-    pub(crate) fn of(history: &History, initial: Option<&Value>) -> RegisterWithResults {
+    pub(crate) fn new(history: &History, initial: Option<&Value>) -> RegisterWithResults {
         let initial = initial.cloned().unwrap_or_default();
         let may_hold_nil = initial == Value::Nil || history.operations().any(writes_nil);
         RegisterWithResults { initial, may_hold_nil }

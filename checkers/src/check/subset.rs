@@ -16,7 +16,7 @@ pub(super) struct Subset {
 }
 
 impl Subset {
-    pub(crate) fn of(history: &History, keeps: impl Fn(OperationId) -> bool) -> Subset {
+    pub(crate) fn new(history: &History, keeps: impl Fn(OperationId) -> bool) -> Subset {
         let ids: Vec<OperationId> =
             history.operations().map(|operation| operation.id()).filter(|id| keeps(*id)).collect();
         Subset { history: history.restricted_to(keeps), ids, positions: Vec::new() }

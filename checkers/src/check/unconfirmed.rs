@@ -44,7 +44,7 @@ impl Unconfirmed {
             matches!(question.consistency, Consistency::Level(Level::Linearizable | Level::StrictSerializable));
         let (has_writes, has_values) = match question.subject {
             Subject::Transactions(_) => (true, true),
-            Subject::Objects(model) if model.is_register() => (true, VersionedRegister::of(history, None).is_none()),
+            Subject::Objects(model) if model.is_register() => (true, VersionedRegister::new(history, None).is_none()),
             Subject::Objects(model) if model.kind() == ModelKind::Set => {
                 (true, history.operations().all(|operation| matches!(operation.function(), "add" | "read")))
             }
@@ -59,7 +59,7 @@ impl Unconfirmed {
             return found;
         }
         if is_valid {
-            let split = VersionedRegister::of(history, None).and_then(|model| model.with_keys(history));
+            let split = VersionedRegister::new(history, None).and_then(|model| model.with_keys(history));
             found.unread = unread(split.as_ref().unwrap_or(history), question.subject);
         }
         if has_values && !(is_valid && is_strict) && !matches!(answer.verdict(), Verdict::Unknown(_)) {

@@ -36,7 +36,7 @@ impl<'a> Check<'a> {
     pub(crate) fn settled(self, read: Read, again: Again<'_>) -> Result<Checked, CheckError> {
         let mut questions = Vec::new();
         let mut checked = self.under_fitting_model(read, &mut questions).map_err(|error| {
-            let settlement = Settlement::of(&questions, VerdictKind::Unknown, None);
+            let settlement = Settlement::new(&questions, VerdictKind::Unknown, None);
             if settlement.is_open() { self.refusal(&settlement, &error.to_string(), &[]) } else { error }
         })?;
 
@@ -73,7 +73,7 @@ impl<'a> Check<'a> {
         let judged_with = |names: &Names| self.trial(names, again, has_reads);
         let trial = |names: &Names| judged_with(names).map(|checked| checked.kind());
         let alternatives = alternatives::concerning(checked, questions);
-        let mut settlement = Settlement::of(questions, checked.kind(), again.and(Some(&trial)));
+        let mut settlement = Settlement::new(questions, checked.kind(), again.and(Some(&trial)));
         if !settlement.is_open()
             && let Some((field, names)) = alternatives::acquitting(checked, &alternatives, &judged_with)
         {

@@ -25,7 +25,7 @@ pub struct Reading {
 
 impl Reading {
     /// A reading without notes.
-    pub fn of(account: Account) -> Reading {
+    pub fn new(account: Account) -> Reading {
         Reading { account: Some(account), ..Reading::default() }
     }
 

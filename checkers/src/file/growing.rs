@@ -31,10 +31,10 @@ struct Droppable {
 impl<'a> Growing<'a> {
     /// Fails if the options are not [valid](CheckOptions::validate).
     pub fn new(file: &'a Path, options: &CheckOptions) -> Result<Growing<'a>, CheckError> {
-        Ok(Growing::of(file, Request::new(options)?))
+        Ok(Growing::from_request(file, Request::new(options)?))
     }
 
-    fn of(file: &'a Path, request: Request) -> Growing<'a> {
+    fn from_request(file: &'a Path, request: Request) -> Growing<'a> {
         Growing { request, file, before: OperationCounts::default(), violation: None }
     }
 
@@ -80,7 +80,7 @@ impl<'a> Growing<'a> {
     ) -> Result<Checked, CheckError> {
         if is_complete && matches!(rest, Err(ReadError::Malformed { .. })) {
             let options = self.request.with_partial(true).reading(Instant::now());
-            let again = |request| restart(Growing::of(self.file, request));
+            let again = |request| restart(Growing::from_request(self.file, request));
             if let Some(result) = source::paired_by_ids(&self.request, self.file, &options, &again) {
                 return result;
             }
@@ -109,7 +109,7 @@ impl<'a> Growing<'a> {
                 if self.before.operations() == 0 {
                     self.request.settle_missing(&mut violation).map_err(|error| error.in_file(self.file))?;
                 }
-                Ok(Checked { reading: rest.map(|(_, account)| Reading::of(account)).unwrap_or_default(), ..violation })
+                Ok(Checked { reading: rest.map(|(_, account)| Reading::new(account)).unwrap_or_default(), ..violation })
             }
             _ => Check { before: &self.before, ..Check::new(&self.request, self.file, Instant::now()) }
                 .settled(rest, None),
@@ -165,7 +165,7 @@ impl<'a> Growing<'a> {
 
         let subject = self.request.subject.or_else(|| self.request.guess(history).ok())?;
         let rows = self.request.question(subject, true).settled(history)?;
-        let counts = OperationCounts::of(history, subject, |id| rows[id.row()]);
+        let counts = OperationCounts::new(history, subject, |id| rows[id.row()]);
         Some(Droppable { rows, counts })
     }
 }

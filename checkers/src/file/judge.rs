@@ -40,7 +40,7 @@ impl Request {
         before: &OperationCounts,
         budget: Budget,
     ) -> Result<Checked, CheckError> {
-        let counts = OperationCounts::of(&history, question.subject, |_| true).and(before);
+        let counts = OperationCounts::new(&history, question.subject, |_| true).and(before);
 
         let answer = self.decide(&history, &question, &counts, &budget)?;
         if let Some(model) = &question.external {

@@ -27,7 +27,7 @@ pub(super) static NONE: OperationCounts = OperationCounts(BTreeMap::new());
 
 impl OperationCounts {
     /// Counts the wanted operations of a history.
-    pub(super) fn of(history: &History, subject: Subject, is_wanted: impl Fn(OperationId) -> bool) -> OperationCounts {
+    pub(super) fn new(history: &History, subject: Subject, is_wanted: impl Fn(OperationId) -> bool) -> OperationCounts {
         // These objects never return nil, so nil means that the answer is missing.
         let is_filled = matches!(subject.model_kind(), Some(ModelKind::Set | ModelKind::Counter));
         let mut functions: FxHashMap<ValueId, (&str, Outcomes)> = FxHashMap::default();

@@ -28,7 +28,7 @@ pub(super) struct Settlement<'q> {
 }
 
 impl<'q> Settlement<'q> {
-    pub(crate) fn of(questions: &'q [OpenQuestion], verdict: VerdictKind, trial: Option<Trial<'_>>) -> Settlement<'q> {
+    pub(crate) fn new(questions: &'q [OpenQuestion], verdict: VerdictKind, trial: Option<Trial<'_>>) -> Settlement<'q> {
         let with_stake = |wanted| questions.iter().filter(move |question| stake(question, verdict) == wanted);
         let mut settlement = Settlement::default();
         settlement.open.extend(with_stake(Stake::Open).map(|question| (question, with_choices(question))));

@@ -156,7 +156,7 @@ pub(super) fn empty_read(mapping: &Mapping, history: &History, checked: &Questio
     if !mapping.has_opaque_values() || !matches!(checked.subject.model_kind()?, ModelKind::Set | ModelKind::Counter) {
         return None;
     }
-    history.operations().find(is_read_of_nil).map(OpenQuestion::of_empty_read)
+    history.operations().find(is_read_of_nil).map(OpenQuestion::for_empty_read)
 }
 
 /// The arguments and results that a check of objects has not used.

@@ -29,7 +29,7 @@ pub struct Miss<'a> {
 
 impl<'a> Reads<'a> {
     /// Collects the reads and writes of registers, or of a set.
-    pub fn of(history: &'a History) -> Reads<'a> {
+    pub fn new(history: &'a History) -> Reads<'a> {
         let done = history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
         let (reads, writes) = done.partition(|operation| operation.function() == "read");
         Reads { reads, writes }

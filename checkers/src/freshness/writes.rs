@@ -38,7 +38,7 @@ enum Direction {
 
 impl<'a> Writes<'a> {
     /// Indexes the writes that have times. Registers must not hold lists, which count as collections of elements.
-    pub fn of(history: &'a History) -> Writes<'a> {
+    pub fn new(history: &'a History) -> Writes<'a> {
         let mut keys: BTreeMap<_, Key<'_>> = BTreeMap::new();
         for operation in history.operations() {
             let (Some(invoked), Some(acknowledged)) = (operation.invoked_at(), operation.completed_at()) else {

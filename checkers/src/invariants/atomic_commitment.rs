@@ -113,7 +113,7 @@ pub struct Doubt {
 impl Commitments {
     /// Returns the distribution of blocked times in nanoseconds, with one sample for each yes vote.
     pub fn blocked(&self) -> Distribution {
-        Distribution::of(self.doubts.iter().map(Doubt::nanoseconds).collect())
+        Distribution::new(self.doubts.iter().map(Doubt::nanoseconds).collect())
     }
 
     /// Returns the longest period, or the first one if several are equally long.

@@ -57,7 +57,7 @@ enum Account<'a> {
 }
 
 impl<'a> Account<'a> {
-    fn of(name: &'a Value) -> Account<'a> {
+    fn new(name: &'a Value) -> Account<'a> {
         match name {
             Value::Int(number) => Account::Number(*number),
             name => Account::Named(name),
@@ -85,7 +85,7 @@ fn accounts_of(value: &Value) -> impl Iterator<Item = (Account<'_>, Option<i64>)
         Value::List(items) => (&[], items),
         _ => (&[], &[]),
     };
-    let named = entries.iter().map(|(name, balance)| (Account::of(name), balance));
+    let named = entries.iter().map(|(name, balance)| (Account::new(name), balance));
     let listed = (0..).map(Account::Number).zip(items);
     named.chain(listed).map(|(account, balance)| match balance {
         Value::Int(balance) => (account, Some(*balance)),
@@ -115,7 +115,7 @@ struct Snapshots<'a> {
 }
 
 impl<'a> Snapshots<'a> {
-    fn of(object: &Object<'a>) -> Snapshots<'a> {
+    fn new(object: &Object<'a>) -> Snapshots<'a> {
         let mut found = Snapshots::default();
         let mut places: FxHashMap<Vec<Account<'a>>, usize> = FxHashMap::default();
         let mut last = 0;
@@ -157,7 +157,7 @@ impl<'a> Snapshots<'a> {
 
 fn judge_object(object: &Object<'_>, options: &Options, findings: &mut Findings) {
     let name = object.name();
-    let snapshots = Snapshots::of(object);
+    let snapshots = Snapshots::new(object);
     let said = |read: Operation<'_>| format!("process {} read the accounts{name} {}", read.client(), read.ended());
     findings.judged += snapshots.all.len();
     findings.count("reads", snapshots.all.len());
@@ -192,7 +192,7 @@ fn judge_accounts<'a>(
 ) {
     let usual = snapshots.usual(|read| Some(read.accounts));
     let expected: FxHashSet<Account<'a>> = match (&options.accounts, usual) {
-        (Some(given), _) => given.iter().map(Account::of).collect(),
+        (Some(given), _) => given.iter().map(Account::new).collect(),
         (None, Some(usual)) => snapshots.accounts[usual.accounts].iter().copied().collect(),
         (None, None) => return,
     };

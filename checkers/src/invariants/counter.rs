@@ -37,9 +37,9 @@ fn judge_object(object: &Object<'_>, initial: i128, findings: &mut Findings) {
     let changes: Vec<(Operation<'_>, i128)> =
         object.operations.iter().filter_map(|operation| Some((*operation, amount(*operation)?))).collect();
     let happened = changes.iter().filter(|(change, _)| change.outcome() == Outcome::Ok);
-    let certain = Sums::of(happened.map(|(change, amount)| (change.completed(), *amount)).collect());
+    let certain = Sums::new(happened.map(|(change, amount)| (change.completed(), *amount)).collect());
     let perhaps = changes.iter().filter(|(change, _)| change.outcome() != Outcome::Fail);
-    let possible = Sums::of(perhaps.map(|(change, amount)| (change.invoked(), *amount)).collect());
+    let possible = Sums::new(perhaps.map(|(change, amount)| (change.invoked(), *amount)).collect());
 
     let (mut low, mut high) = (Vec::new(), Vec::new());
     for read in object.completed("read") {
@@ -117,7 +117,7 @@ struct Sum {
 }
 
 impl Sums {
-    fn of(mut changes: Vec<(EventPosition, i128)>) -> Sums {
+    fn new(mut changes: Vec<(EventPosition, i128)>) -> Sums {
         changes.sort_unstable();
         let mut sum = Sum::default();
         let summed = changes.into_iter().map(|(position, amount)| {

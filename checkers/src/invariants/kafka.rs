@@ -145,8 +145,8 @@ fn summarize<'a, T>(
 /// Finds all violations in some operations, which must be in order of invocation. Also returns the numbers of messages
 /// that may or may not be lost.
 fn find<'a>(operations: &[Operation<'a>], is_timed: bool) -> (Vec<Violation<'a>>, Doubts) {
-    let log = Log::of(operations);
-    let jumps = Jumps::of(&log);
+    let log = Log::new(operations);
+    let jumps = Jumps::new(&log);
     let (missed, doubts) = lost::find(operations, &log, &jumps, is_timed);
     let (closed, backwards) = log.cycle(cycles::find(operations, &log, is_timed));
     let all = [

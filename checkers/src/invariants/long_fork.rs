@@ -134,7 +134,7 @@ struct Graph<'a> {
 }
 
 impl<'a> Graph<'a> {
-    fn of(snapshots: &'a [Snapshot<'a>], among: &'a [usize], keys: usize) -> Graph<'a> {
+    fn from_snapshots(snapshots: &'a [Snapshot<'a>], among: &'a [usize], keys: usize) -> Graph<'a> {
         let mut seen_by: Vec<Vec<u32>> = vec![Vec::new(); keys];
         for &at in among {
             for &(key, _) in snapshots[at].keys.iter().filter(|(_, seen)| *seen) {
@@ -211,13 +211,13 @@ impl<'a> Graph<'a> {
 }
 
 fn fork(object: &Object<'_>, snapshots: &[Snapshot<'_>], forked: &[usize], names: &[&Value]) -> crate::Anomaly {
-    let graph = Graph::of(snapshots, forked, names.len());
+    let graph = Graph::from_snapshots(snapshots, forked, names.len());
     let mut cycle = graph.shortest(graph.on_a_cycle().into_iter().chain(forked.iter().copied().take(STARTS)));
     let is_short = cycle.len() <= LONGEST;
     if is_short {
         // The shortest cycle through one snapshot may contain a shorter one that avoids it.
         let among: Vec<usize> = cycle.iter().map(|(at, _)| *at).collect();
-        cycle = Graph::of(snapshots, &among, names.len()).shortest(among.iter().copied());
+        cycle = Graph::from_snapshots(snapshots, &among, names.len()).shortest(among.iter().copied());
     }
     // The explanation starts with the first read.
     let first = cycle.iter().enumerate().min_by_key(|(_, (at, _))| *at).map_or(0, |(place, _)| place);

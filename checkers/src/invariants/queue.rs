@@ -63,7 +63,7 @@ struct Tally<'u, 'a> {
 
 impl<'u, 'a> Tally<'u, 'a> {
     /// `empty` is the last operation that found the queue empty.
-    fn of(uses_by_element: &'u [(&'a Value, Uses<'a>)], empty: Option<Operation<'a>>) -> Tally<'u, 'a> {
+    fn new(uses_by_element: &'u [(&'a Value, Uses<'a>)], empty: Option<Operation<'a>>) -> Tally<'u, 'a> {
         let mut tally = Tally::default();
         for (element, uses) in uses_by_element {
             // An element is missing if it was acknowledged and never dequeued. It is lost only if the queue was found empty
@@ -100,7 +100,7 @@ fn judge_object<'a>(object: &Object<'a>, options: &Options, findings: &mut Findi
     let how_many = |is: &dyn Fn(Operation<'_>) -> bool| object.operations.iter().filter(|o| is(**o)).count();
     findings.judged += how_many(&|o| matches!(o.function(), "dequeue" | "drain") && o.outcome() == Outcome::Ok);
 
-    let Tally { lost, duplicated, unexpected, left, recovered } = Tally::of(&uses_by_element, empty);
+    let Tally { lost, duplicated, unexpected, left, recovered } = Tally::new(&uses_by_element, empty);
     let taken = how_many(&|o| o.function() == "dequeue" && o.outcome() == Outcome::Info);
     let excused = how_many(&took_unknown) > 0 || lost.len() <= taken;
     findings.count("enqueued", uses_by_element.iter().map(|(_, uses)| uses.possible.len()).sum());

@@ -103,8 +103,8 @@ pub fn check_named(trace: &[Entry], name_of: &dyn Fn(u64) -> String) -> Sagas {
         let named = |breach: Breach| Breach { sentence: format!("{}: {}", name_of(name), breach.sentence), ..breach };
         found.breaches.extend(saga.breach.map(named));
     }
-    found.partly_visible = Distribution::of(visible);
-    found.taken_back_after = Distribution::of(taken_back);
+    found.partly_visible = Distribution::new(visible);
+    found.taken_back_after = Distribution::new(taken_back);
     found
 }
 

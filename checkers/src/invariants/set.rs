@@ -90,7 +90,7 @@ fn judge_object<'a>(object: &Object<'a>, options: &Options, findings: &mut Findi
     findings.judged += 1;
     judge_duplicates(&seen, read, &name, options, findings);
     let seen: FxHashSet<&Value> = seen.into_iter().collect();
-    let removed = Removed::of(object);
+    let removed = Removed::by_value(object);
     // An acknowledged add after which the read must show the element.
     let kept = |adds: &Adds<'a>| match removed.get(adds.element) {
         Some(removed) => removed.kept(read),
@@ -171,7 +171,7 @@ struct Removed<'a> {
 }
 
 impl<'a> Removed<'a> {
-    fn of(object: &Object<'a>) -> FxHashMap<&'a Value, Removed<'a>> {
+    fn by_value(object: &Object<'a>) -> FxHashMap<&'a Value, Removed<'a>> {
         let mut all: FxHashMap<&Value, Removed<'a>> = FxHashMap::default();
         let possible = |function| {
             let mine = move |o: &Operation<'a>| o.function() == function && o.outcome() != Outcome::Fail;

@@ -73,7 +73,7 @@ pub fn elements(history: &History) -> Result<Vec<Element<'_>>, InvariantMismatch
     let mut all = Vec::new();
     for object in objects(history) {
         let key = object.operations.first().and_then(|operation| operation.key());
-        let set_reads = SetReads::of(&object);
+        let set_reads = SetReads::new(&object);
         all.extend(set_reads.traces().map(|trace| {
             let (fate, after) = (trace.fate(), trace.after());
             Element { key, element: trace.adds.element, fate, after }
@@ -86,7 +86,7 @@ pub(super) fn judge(history: &History, options: &Options) -> Findings {
     let mut findings = Findings::default();
     let (mut stale, mut lost) = (Vec::new(), Vec::new());
     for object in objects(history) {
-        let set_reads = SetReads::of(&object);
+        let set_reads = SetReads::new(&object);
         report(&object, &set_reads, options, &mut findings);
         for trace in set_reads.traces() {
             match trace.fate() {
@@ -97,9 +97,9 @@ pub(super) fn judge(history: &History, options: &Options) -> Findings {
         }
     }
     let names = ["stale-for-p50-ns", "stale-for-p90-ns", "stale-for-p99-ns", "stale-for-max-ns"];
-    findings.add_percentiles(names, &Distribution::of(stale));
+    findings.add_percentiles(names, &Distribution::new(stale));
     let names = ["lost-after-p50-ns", "lost-after-p90-ns", "lost-after-p99-ns", "lost-after-max-ns"];
-    findings.add_percentiles(names, &Distribution::of(lost));
+    findings.add_percentiles(names, &Distribution::new(lost));
     findings
 }
 
@@ -166,7 +166,7 @@ struct SetReads<'a> {
 }
 
 impl<'a> SetReads<'a> {
-    fn of(object: &Object<'a>) -> SetReads<'a> {
+    fn new(object: &Object<'a>) -> SetReads<'a> {
         let (adds, places) = adds(object);
         let known = |adds: &Adds<'a>| adds.acknowledged.map(|add| (add.completed(), add));
         let seen = adds.iter().map(|adds| Seen { known: known(adds), ..Seen::default() }).collect();

@@ -42,7 +42,7 @@ pub struct Distribution(Vec<u64>);
 
 impl Distribution {
     /// Creates a distribution from samples in any order.
-    pub fn of(mut samples: Vec<u64>) -> Distribution {
+    pub fn new(mut samples: Vec<u64>) -> Distribution {
         samples.sort_unstable();
         Distribution(samples)
     }
@@ -199,7 +199,7 @@ impl<'a> Measures<'a> {
         }
         let mut by_end: Vec<usize> = (0..certain.len()).collect();
         by_end.sort_unstable_by_key(|&at| certain[at].completed());
-        let mut ended = SuffixCounts::of(certain.len());
+        let mut ended = SuffixCounts::new(certain.len());
         let mut by_end = by_end.into_iter().peekable();
         for read in object.completed("read") {
             while let Some(at) = by_end.next_if(|&at| certain[at].completed() < read.invoked()) {
@@ -227,8 +227,8 @@ impl<'a> Measures<'a> {
 
     fn staleness(&self) -> Staleness {
         Staleness {
-            versions: Distribution::of(self.reads.iter().map(|read| read.versions).collect()),
-            nanoseconds: Distribution::of(self.reads.iter().filter_map(|read| read.nanoseconds).collect()),
+            versions: Distribution::new(self.reads.iter().map(|read| read.versions).collect()),
+            nanoseconds: Distribution::new(self.reads.iter().filter_map(|read| read.nanoseconds).collect()),
             unwritten: self.unwritten,
         }
     }
@@ -262,7 +262,7 @@ fn report(object: &Object<'_>, worst: &Measured<'_>, versions: u64, findings: &m
 struct SuffixCounts(Vec<u64>);
 
 impl SuffixCounts {
-    fn of(places: usize) -> SuffixCounts {
+    fn new(places: usize) -> SuffixCounts {
         SuffixCounts(vec![0; places + 1])
     }
 

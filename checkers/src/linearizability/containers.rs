@@ -49,11 +49,11 @@ pub(super) struct Containers<'a> {
 impl Judge for Containers<'_> {
     fn judge(&self, history: &History, object: &Object, budget: &Budget) -> Finding {
         match decide(history, self.name, &object.operations) {
-            Some(decision) => Finding::of(history, decision),
+            Some(decision) => Finding::new(history, decision),
             None if self.name == ModelName::Set => {
                 let elements = set_elements::split(history, object);
                 let mut finding =
-                    Finding::of_all(elements.iter().map(|element| self.calls.judge(history, element, budget)));
+                    Finding::combined(elements.iter().map(|element| self.calls.judge(history, element, budget)));
                 // The states of one element are not those of the set.
                 if let Finding::Illegal(anomalies) = &mut finding
                     && elements.len() > 1
@@ -89,7 +89,7 @@ pub(super) enum Decision {
 }
 
 impl Finding {
-    fn of(history: &History, decision: Decision) -> Finding {
+    fn new(history: &History, decision: Decision) -> Finding {
         match decision {
             Decision::Legal => Finding::Legal,
             Decision::Illegal { operations, name, sentence } => {
@@ -234,7 +234,7 @@ mod tests {
     }
 
     fn distinct(model: ModelName) -> Shape {
-        Shape { distinct: true, operations: 10, processes: 4, ..Shape::of(model) }
+        Shape { distinct: true, operations: 10, processes: 4, ..Shape::from_level(model) }
     }
 
     #[test]

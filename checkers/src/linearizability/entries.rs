@@ -135,7 +135,7 @@ impl Register {
     /// records the completion that proves the entry in `impossible_by`.
     fn check_entries(&mut self, is_in: impl Fn(State) -> bool + Copy) {
         let entering =
-            self.pending.iter().filter(|operation| Relation::of(operation.effect, is_in) == Relation::Enters);
+            self.pending.iter().filter(|operation| Relation::new(operation.effect, is_in) == Relation::Enters);
         let mut unassigned = EnteringOperations { coming: entering.peekable(), open: BinaryHeap::new() };
 
         let mut side = self.initial_side(is_in);
@@ -153,8 +153,8 @@ impl Register {
 
             // An operation that overlaps the last change may have taken effect before it, so it proves nothing. One
             // that enters the set is left for `unassigned`.
-            let span = Span::of(operation);
-            let relation = Relation::of(operation.effect, is_in);
+            let span = Span::new(operation);
+            let relation = Relation::new(operation.effect, is_in);
             if span.invoked <= changed_at || relation == Relation::Enters {
                 continue;
             }
@@ -226,7 +226,7 @@ enum Relation {
 
 impl Relation {
     #[inline]
-    fn of(effect: Effect, is_in: impl Fn(State) -> bool) -> Relation {
+    fn new(effect: Effect, is_in: impl Fn(State) -> bool) -> Relation {
         match effect {
             Effect::Read(value) if is_in(value) => Relation::Inside,
             Effect::Cas(expected, new) if is_in(expected) => {
@@ -256,7 +256,7 @@ struct Span {
 
 impl Span {
     #[inline]
-    fn of(operation: &Pending) -> Span {
+    fn new(operation: &Pending) -> Span {
         Span { invoked: Time::from(operation.invoked) + 1, completed: Time::from(operation.closed) + 1 }
     }
 }
@@ -273,8 +273,8 @@ impl<'a, I: Iterator<Item = &'a Pending>> EnteringOperations<I> {
     /// Uses up an operation for an entry between `earliest` and `latest`. Returns false if none was open in that time.
     #[inline]
     fn assign(&mut self, earliest: Time, latest: Time) -> bool {
-        while let Some(operation) = self.coming.next_if(|operation| Span::of(operation).invoked < latest) {
-            self.open.push(Reverse(Span::of(operation).completed));
+        while let Some(operation) = self.coming.next_if(|operation| Span::new(operation).invoked < latest) {
+            self.open.push(Reverse(Span::new(operation).completed));
         }
 
         // The operation that closes first is the least useful for later entries. Those that closed too early for this

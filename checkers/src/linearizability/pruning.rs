@@ -39,7 +39,7 @@ use super::registers::{INITIAL, Registers};
 pub fn settled(history: &History, model: ModelName, initial: Option<&Value>) -> Result<Vec<bool>, ModelMismatch> {
     let mut settled = vec![false; history.len()];
     // A version counts all earlier changes, and a map may give each key its own initial value.
-    if !model.is_register() || VersionedRegister::of(history, None).is_some() || matches!(initial, Some(Value::Map(_)))
+    if !model.is_register() || VersionedRegister::new(history, None).is_some() || matches!(initial, Some(Value::Map(_)))
     {
         return Ok(settled);
     }
@@ -101,7 +101,7 @@ fn settle(history: &History, registers: &Registers<'_>, object: &Object, keeps_n
     is_written[INITIAL as usize] = true;
     let mut values = vec![NOTHING; register.values.len()];
     values[INITIAL as usize].first_end = 0;
-    let mut groups = Groups::of(register.values.len());
+    let mut groups = Groups::new(register.values.len());
     for access in &register.accesses {
         if let Some(value) = access.effect.writes()
             && std::mem::replace(&mut is_written[value as usize], true)
@@ -151,7 +151,7 @@ fn settle(history: &History, registers: &Registers<'_>, object: &Object, keeps_n
 struct Groups(Vec<State>);
 
 impl Groups {
-    fn of(values: usize) -> Groups {
+    fn new(values: usize) -> Groups {
         Groups((0..values as State).collect())
     }
 

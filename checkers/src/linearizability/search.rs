@@ -114,7 +114,7 @@ pub(super) fn search<A: Automaton + ?Sized>(
     automaton: &mut A,
     budget: &Budget,
 ) -> Searched {
-    let timeline = Timeline::of(calls, from, automaton);
+    let timeline = Timeline::new(calls, from, automaton);
 
     // A set of open calls has one bit for each slot. The narrowest type that fits is the fastest.
     match timeline.slots {
@@ -365,7 +365,7 @@ mod tests {
     fn counting_at_every_configuration_agrees_with_the_definition() {
         let histories = crate::effort::histories(20_000);
         for unknown in [0, 2, 6] {
-            let shape = Shape { unknown, operations: 10, processes: 4, ..Shape::of(ModelName::CasRegister) };
+            let shape = Shape { unknown, operations: 10, processes: 4, ..Shape::from_level(ModelName::CasRegister) };
             let mut counts = [0; 2];
             for seed in 0..histories / 2 {
                 let ops = generate(shape, seed);

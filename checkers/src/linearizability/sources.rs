@@ -33,7 +33,7 @@ pub(super) enum Sources {
 /// Separates equal values of different origin. Accesses are sorted by invocation; `states` is the number of states that
 /// they use.
 pub(super) fn separate(accesses: &[Access], states: usize) -> Sources {
-    let mut writers = Writers::of(accesses, states);
+    let mut writers = Writers::new(accesses, states);
     let overwriters = overwriters(accesses);
     let mut sources = vec![NONE; accesses.len()];
     for (at, access) in accesses.iter().enumerate() {
@@ -91,7 +91,7 @@ struct Writers {
 }
 
 impl Writers {
-    fn of(accesses: &[Access], states: usize) -> Writers {
+    fn new(accesses: &[Access], states: usize) -> Writers {
         let mut begins = vec![0; states + 1];
         begins[INITIAL as usize + 1] = 1;
         for value in accesses.iter().filter_map(|access| access.effect.writes()) {

@@ -30,11 +30,11 @@ use super::dead_end::did;
 /// Returns the stale answer that completes first.
 pub(super) fn first_stale(history: &History, store: &Store) -> Option<Anomaly> {
     let answered = history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
-    let mut answered: Vec<Span> = answered.map(Span::of).collect();
+    let mut answered: Vec<Span> = answered.map(Span::new).collect();
     answered.sort_unstable_by_key(|span| span.ended);
 
-    let mut registers = Registers::of(store);
-    let mut invocations = history.operations().map(Span::of).peekable();
+    let mut registers = Registers::new(store);
+    let mut invocations = history.operations().map(Span::new).peekable();
     for span in answered {
         while let Some(begun) = invocations.next_if(|next| next.invoked < span.ended) {
             registers.begin(begun);
@@ -55,7 +55,7 @@ struct Span {
 }
 
 impl Span {
-    fn of(operation: Operation<'_>) -> Span {
+    fn new(operation: Operation<'_>) -> Span {
         let ended = if operation.outcome() == Outcome::Ok { operation.completed() } else { NEVER };
         Span { id: operation.id(), invoked: operation.invoked(), ended }
     }
@@ -167,7 +167,7 @@ struct Registers<'a> {
 }
 
 impl<'a> Registers<'a> {
-    fn of(store: &'a Store) -> Registers<'a> {
+    fn new(store: &'a Store) -> Registers<'a> {
         let has_scans = store.requests.iter().any(|request| request.scans().next().is_some());
         let mut registers = Registers {
             store,

@@ -64,9 +64,9 @@ impl Strings {
 
 impl Judge for Strings {
     fn judge(&self, history: &History, object: &Object, budget: &Budget) -> Finding {
-        let string = GrowingString::of(history, object);
-        let pieces = Pieces::of(&string.changes);
-        match Blocks::of(&string, &pieces, None) {
+        let string = GrowingString::new(history, object);
+        let pieces = Pieces::from_changes(&string.changes);
+        match Blocks::judge(&string, &pieces, None) {
             Judgement::Legal => Finding::Legal,
             Judgement::Illegal(blocks, violation) => {
                 Finding::Illegal(vec![proof::explain(&string, &pieces, &blocks, violation)])
@@ -76,8 +76,8 @@ impl Judge for Strings {
     }
 
     fn judge_tied(&self, history: &History, objects: &[Object], budget: &Budget) -> Verdict {
-        let strings: Vec<_> = objects.iter().map(|object| GrowingString::of(history, object)).collect();
-        let parts = strings.iter().map(Prefixes::of).map(|(calls, automaton)| (calls, Box::new(automaton) as _));
+        let strings: Vec<_> = objects.iter().map(|object| GrowingString::new(history, object)).collect();
+        let parts = strings.iter().map(Prefixes::new).map(|(calls, automaton)| (calls, Box::new(automaton) as _));
         tied::check(history, parts.collect(), budget)
     }
 }
@@ -117,7 +117,7 @@ struct GrowingString<'a> {
 }
 
 impl<'a> GrowingString<'a> {
-    fn of(history: &'a History, object: &Object) -> GrowingString<'a> {
+    fn new(history: &'a History, object: &Object) -> GrowingString<'a> {
         let mut string =
             GrowingString { history, key: object.key, changes: Vec::new(), gets: Vec::new(), shown: Vec::new() };
         let mut places: rustc_hash::FxHashMap<&'a str, u32> = rustc_hash::FxHashMap::default();
@@ -154,7 +154,7 @@ impl<'a> GrowingString<'a> {
 
     /// Searches for a legal order.
     fn search(&self, object: &Object, budget: &Budget) -> Finding {
-        let (calls, mut automaton) = Prefixes::of(self);
+        let (calls, mut automaton) = Prefixes::new(self);
         let automaton: &mut dyn Automaton = &mut automaton;
         match search(&calls, &[automaton.initial()], automaton, budget).found {
             Found::Order => Finding::Legal,
@@ -207,9 +207,9 @@ mod tests {
 
     /// Applies the method without a search.
     fn judged(history: &History) -> Option<Finding> {
-        let string = GrowingString::of(history, &Object::whole(history)[0]);
-        let pieces = Pieces::of(&string.changes);
-        match Blocks::of(&string, &pieces, None) {
+        let string = GrowingString::new(history, &Object::whole(history)[0]);
+        let pieces = Pieces::from_changes(&string.changes);
+        match Blocks::judge(&string, &pieces, None) {
             Judgement::Legal => Some(Finding::Legal),
             Judgement::Illegal(blocks, violation) => {
                 Some(Finding::Illegal(vec![proof::explain(&string, &pieces, &blocks, violation)]))
@@ -277,7 +277,7 @@ mod tests {
     /// Applies the search alone.
     fn searched(history: &History) -> Finding {
         let object = &Object::whole(history)[0];
-        GrowingString::of(history, object).search(object, &Budget::default())
+        GrowingString::new(history, object).search(object, &Budget::default())
     }
 
     #[test]

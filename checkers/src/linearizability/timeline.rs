@@ -71,7 +71,7 @@ pub(super) struct Timeline {
 
 impl Timeline {
     /// Builds the timeline of `calls`, which are sorted by invocation, for a search from any of the states `from`.
-    pub(crate) fn of<A: Automaton + ?Sized>(calls: &[Call], from: &[State], automaton: &A) -> Timeline {
+    pub(crate) fn new<A: Automaton + ?Sized>(calls: &[Call], from: &[State], automaton: &A) -> Timeline {
         let mut closings: Vec<(EventPosition, u32)> = calls
             .iter()
             .enumerate()

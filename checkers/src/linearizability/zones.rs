@@ -86,7 +86,7 @@ fn after(event: u32) -> u32 {
 
 /// Decides accesses that are sorted by invocation and use the states below `states`.
 pub(super) fn judge(accesses: &[Access], states: usize) -> Zones {
-    let values = Values::of(accesses, states);
+    let values = Values::new(accesses, states);
     if let Some(clash) = values.clash() {
         return Zones::Illegal(clash);
     }
@@ -122,7 +122,7 @@ struct Values<'a> {
 }
 
 impl<'a> Values<'a> {
-    fn of(accesses: &'a [Access], states: usize) -> Values<'a> {
+    fn new(accesses: &'a [Access], states: usize) -> Values<'a> {
         let unused = Use { writer: NOBODY, writers: 0, replaced_by: NOBODY, first_read: NOBODY, last_read: NOBODY };
         let mut uses = vec![unused; states];
         uses[INITIAL as usize].writers = 1;

@@ -52,7 +52,7 @@ pub struct LockLog {
 /// If the source cannot be read, exceeds the memory limit, holds no event of a lock or a line that is not understood, or
 /// if the unit of its times is unknown.
 pub fn read_lock_log(name: &str, source: impl Read + Send, options: &LogOptions) -> Result<LockLog, ReadError> {
-    locks::read_lock_log(name, source, options).map(LockLog::of)
+    locks::read_lock_log(name, source, options).map(LockLog::new)
 }
 
 /// The way to judge a rule.
@@ -164,7 +164,7 @@ fn writes_under_lock(log: &[LockEntry], marks: &[Mark]) -> Option<Breach> {
 }
 
 impl LockLog {
-    fn of(events: LockEvents) -> LockLog {
+    fn new(events: LockEvents) -> LockLog {
         let LockEvents { entries, lines, marks, other_lines, locks, lacks_tokens, has_roles, plain_reads, renewals } =
             events;
         LockLog { entries, lines, other_lines, locks, lacks_tokens, marks, has_roles, plain_reads, renewals }
@@ -175,7 +175,7 @@ impl LockLog {
     /// # Errors
     /// The same as [`read_lock_log`]; also if the file cannot be opened.
     pub fn read(reader: &Reader, path: &Path, options: &ReadOptions) -> Result<(LockLog, Account), ReadError> {
-        reader.lock_events(path, options).map(|(events, account)| (LockLog::of(events), account))
+        reader.lock_events(path, options).map(|(events, account)| (LockLog::new(events), account))
     }
 
     /// The name of each lock, if the log names it, with the indices of its entries.

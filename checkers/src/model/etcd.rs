@@ -31,7 +31,7 @@ const EMPTY: i64 = 1;
 impl Etcd {
     /// Derives the initial store from the responses of a history: the smallest revision, and the entries that were
     /// written before it.
-    pub fn of(history: &History) -> Etcd {
+    pub fn new(history: &History) -> Etcd {
         let requests = requests_of(history, "etcd", |one| Ok(notation::of_operation(one).unwrap_or_default()));
         let requests = requests.unwrap_or_default();
         Etcd::at(first_shown_revision(&requests), &requests)
@@ -71,7 +71,7 @@ impl Etcd {
         let current = requests.iter().filter(is_current).flat_map(Request::shown);
         let old = current.filter(|(_, seen)| revision > EMPTY && is_old(seen.tag(Tag::Revision)));
         Etcd {
-            first: State::new(revision, old.filter_map(|(key, seen)| Some((key, Entry::of(seen)?)))),
+            first: State::new(revision, old.filter_map(|(key, seen)| Some((key, Entry::from_seen(seen)?)))),
             rules: Rules { revisions: Revisions::consecutive(revision, requests), ..Rules::default() },
         }
     }

@@ -62,7 +62,7 @@ pub(crate) struct Usage<'a> {
 }
 
 impl<'a> Usage<'a> {
-    fn of(history: &'a History) -> Usage<'a> {
+    fn new(history: &'a History) -> Usage<'a> {
         // Functions are counted by their interned ids first: a history has few functions, but may have millions of
         // operations.
         let mut counts: FxHashMap<ValueId, usize> = FxHashMap::default();
@@ -116,7 +116,7 @@ pub(crate) fn fit(history: &History) -> Result<ModelName, NoModel> {
         return Err(NoModel::Empty);
     }
 
-    let usage = Usage::of(history);
+    let usage = Usage::new(history);
     let mut candidates = ModelName::all().filter(|model| usage.is_candidate(*model));
     let first = candidates.find(|model| usage.is_supported_by(*model)).ok_or_else(|| usage.unsupported())?;
 

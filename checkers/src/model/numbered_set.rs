@@ -17,7 +17,7 @@ pub(crate) struct NumberedSet<'a> {
 }
 
 impl NumberedSet<'_> {
-    pub(crate) fn of(history: &History) -> NumberedSet<'_> {
+    pub(crate) fn new(history: &History) -> NumberedSet<'_> {
         let calls = history.operations().map(|operation| Call::of(operation, &Set));
         let mut added: Vec<&Value> = calls.filter(|call| call.function == "add").map(|call| call.argument).collect();
         added.sort_unstable();

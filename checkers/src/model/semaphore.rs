@@ -15,7 +15,7 @@ pub struct Semaphore {
 
 impl Semaphore {
     /// Creates a semaphore with this number of permits, or with one by default.
-    pub fn of(permits: Option<&Value>) -> Semaphore {
+    pub fn new(permits: Option<&Value>) -> Semaphore {
         let permits = match permits {
             None | Some(Value::Nil) => Some(1),
             Some(Value::Int(permits)) => Some(*permits).filter(|permits| *permits >= 0),
@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn permits_are_limited_by_the_total() {
-        let semaphore = Semaphore::of(Some(&Value::Int(3)));
+        let semaphore = Semaphore::new(Some(&Value::Int(3)));
         let step = |left: i64, function, permits: Option<i64>| {
             let argument = permits.map_or(Value::Nil, Value::Int);
             semaphore.step(&left, Call { process: 0, function, argument: &argument, result: None })

@@ -44,8 +44,8 @@ pub(crate) struct Store {
 
 impl Store {
     /// Reads a history in the notation of the model `store`.
-    pub(crate) fn of(history: &History, initial: Option<&Value>) -> Result<Store, ModelMismatch> {
-        let notation = notation::Notation::of(history);
+    pub(crate) fn new(history: &History, initial: Option<&Value>) -> Result<Store, ModelMismatch> {
+        let notation = notation::Notation::new(history);
         let mut requests = requests_of(history, "store", |operation| notation.request(operation))?;
 
         let (content, initial) = match initial {
@@ -55,7 +55,7 @@ impl Store {
         let fill = content.iter().map(|(key, value)| Access::new(notation.key(key), Change::to(value)).into());
         requests.push(Request { actions: fill.collect(), ..Request::default() });
 
-        let tags = Tags::of(&mut requests).map_err(|(row, problem)| {
+        let tags = Tags::new(&mut requests).map_err(|(row, problem)| {
             mismatch(history.operations().nth(row).expect("the filling shows no tag"), "store", problem)
         })?;
         let fill = requests.pop().unwrap_or_default();
@@ -79,11 +79,11 @@ impl Store {
         history: &History,
         initial: Option<&Value>,
     ) -> Result<impl Iterator<Item = Store>, ModelMismatch> {
-        let likely = Store::of(history, initial)?;
+        let likely = Store::new(history, initial)?;
         let is_open = matches!(initial, None | Some(Value::Map(_))) && likely.comparing_blanks().next().is_some();
 
         let other = iter::once_with(move || {
-            let mut other = is_open.then(|| Store::of(history, initial))?.ok()?;
+            let mut other = is_open.then(|| Store::new(history, initial))?.ok()?;
             other.rules.compares_strictly ^= true;
             Some(other)
         });

@@ -135,7 +135,7 @@ pub(super) static MODELS: &[Row] = &[
         kind: ModelKind::General,
         initial: Initial::Number,
         fit: Fit::Never,
-        check: |history, initial, budget| check_keys_with(history, &Semaphore::of(initial), budget),
+        check: |history, initial, budget| check_keys_with(history, &Semaphore::new(initial), budget),
         states: None,
     },
     Row {
@@ -190,7 +190,7 @@ pub(super) static MODELS: &[Row] = &[
         kind: ModelKind::Set,
         initial: Initial::Fixed,
         fit: Fit::ByResults(set_or_counter),
-        check: |history, _, budget| check_containers(history, ModelName::Set, &NumberedSet::of(history), budget),
+        check: |history, _, budget| check_containers(history, ModelName::Set, &NumberedSet::new(history), budget),
         states: Some(|_, _| machine(Set)),
     },
     Row {

@@ -32,7 +32,7 @@ const SAMPLE: usize = 1000;
 
 impl VersionedRegister {
     /// Returns the model if the operations of a history have versions.
-    pub(crate) fn of(history: &History, initial: Option<&Value>) -> Option<VersionedRegister> {
+    pub(crate) fn new(history: &History, initial: Option<&Value>) -> Option<VersionedRegister> {
         let sample = || history.operations().take(SAMPLE);
         let has_condition = |one: Operation<'_>| {
             let Item::Map(fields) = history.item(one.argument_id()) else { return false };

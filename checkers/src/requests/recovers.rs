@@ -59,7 +59,7 @@ pub fn recovers(attempts: &[Attempt], options: &RecoveryOptions) -> Judgement {
     let requests = user_requests(attempts);
     let began = requests.partition_point(|request| request.start < options.trigger.start);
     let after = requests.partition_point(|request| request.start < ended).max(began);
-    let usual = match Usual::of(&requests[..began], options) {
+    let usual = match Usual::new(&requests[..began], options) {
         Ok(usual) => usual,
         Err(reason) => return Judgement::unknown(reason),
     };
@@ -104,7 +104,7 @@ struct Usual {
 
 impl Usual {
     /// Measures the usual load and goodput before the trigger, or returns the reason why they are unknown.
-    fn of(before: &[UserRequest<'_>], options: &RecoveryOptions) -> Result<Usual, String> {
+    fn new(before: &[UserRequest<'_>], options: &RecoveryOptions) -> Result<Usual, String> {
         // A request that was under way when the trigger began belongs to neither side.
         let is_undisturbed = |request: &&UserRequest<'_>| request.end.is_none_or(|end| end <= options.trigger.start);
         let undisturbed: Vec<&UserRequest<'_>> = before.iter().filter(is_undisturbed).collect();

@@ -27,7 +27,7 @@ struct Register<'a> {
 
 pub(crate) fn register_machine<'a>(history: &'a History, start: Start<'a>) -> Box<dyn Machine + 'a> {
     Box::new(Register {
-        model: RegisterWithResults::of(history, start.value()),
+        model: RegisterWithResults::new(history, start.value()),
         start,
         states: IndexSet::default(),
         written: history.operations().filter_map(written).collect(),

@@ -10,7 +10,7 @@ use super::Start;
 use super::machine::{Machine, StateId};
 
 pub(crate) fn store_machine<'a>(history: &'a History, start: Start<'a>) -> Box<dyn Machine + 'a> {
-    let store = if let Start::Same(initial) = start { Store::of(history, initial).ok() } else { None };
+    let store = if let Start::Same(initial) = start { Store::new(history, initial).ok() } else { None };
     let store = store.filter(|store| store.has_independent_keys(history));
     Box::new(OneKey { store, key: Value::Nil.into(), states: IndexSet::default() })
 }

@@ -29,7 +29,7 @@ const MAX_VISITS: u64 = 500_000_000;
 pub(super) const SHORTER: u64 = 2_000_000;
 
 impl Allowance {
-    pub(crate) fn of(budget: &Budget) -> Allowance {
+    pub(crate) fn new(budget: &Budget) -> Allowance {
         Allowance {
             visits: budget.configurations.saturating_mul(EDGES).min(MAX_VISITS),
             bytes: budget.bytes.unwrap_or(u64::MAX),

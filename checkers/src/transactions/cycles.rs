@@ -130,7 +130,7 @@ impl Cyclic {
         let mask = allowed.iter().fold(Kind::Onward.bit(), |mask, kind| mask | kind.bit());
         let may = |edge: &&Dependency| edge.kind.bit() & mask != 0;
         let edges: Vec<Dependency> = self.inside.edges.iter().filter(may).copied().collect();
-        Part::of(&edges, &self.inside.nodes)
+        Part::new(&edges, &self.inside.nodes)
     }
 
     pub(crate) fn transactions(&self) -> u32 {
@@ -147,7 +147,7 @@ pub(super) struct Part {
 }
 
 impl Part {
-    fn of(edges: &[Dependency], original: &[u32]) -> Option<Part> {
+    fn new(edges: &[Dependency], original: &[u32]) -> Option<Part> {
         let graph = Graph::new(original.len(), &[edges]);
         let mut parts = graph.components();
         if parts.is_empty() {
@@ -186,7 +186,7 @@ impl Part {
             from != NONE && from == to
         };
         let edges = self.edges.iter().filter(|edge| copies(edge).into_iter().any(is_inside)).copied();
-        Part::of(&edges.collect::<Vec<_>>(), &self.original)
+        Part::new(&edges.collect::<Vec<_>>(), &self.original)
     }
 }
 

@@ -235,7 +235,7 @@ pub(super) fn has_strict_schedule(
         return None;
     }
     let took_effect = rw_register::effective(history, micro, &rows_of_writes(micro), Unknown::CommittedIfRead);
-    let versions = Versions::of(history, micro, workload, &took_effect, &[]);
+    let versions = Versions::new(history, micro, workload, &took_effect, &[]);
     // Cycles need time too, if there is no such schedule.
     let part = allowance.part(PART);
     schedule::is_found(history, &versions, &took_effect, (Kind::Serial, Time::Real), &part).ok()
@@ -281,7 +281,7 @@ pub(super) fn decide(evidence: &Evidence<'_, '_>, asked: Option<Level>, allowanc
         return decider.level_results;
     }
     let took_effect = &evidence.inferred.took_effect;
-    let versions = Versions::of(evidence.history, evidence.micro, evidence.workload, took_effect, orders);
+    let versions = Versions::new(evidence.history, evidence.micro, evidence.workload, took_effect, orders);
     let is_list = evidence.workload == Workload::ListAppend;
     if !is_list && decider.schedule(&versions, &remaining).is_err() {
         return decider.level_results;
@@ -403,7 +403,7 @@ impl Decider<'_, '_, '_> {
 
     /// Returns the shape of a level. If the history has no real-time order, process order replaces it.
     fn shape(&self, level: Level) -> Option<Shape> {
-        let mut shape = Shape::of(level)?;
+        let mut shape = Shape::from_level(level)?;
         if shape.time == Time::Real && !self.evidence.history.has_real_time() {
             shape.time = Time::Sessions;
         }

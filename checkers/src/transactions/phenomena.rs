@@ -52,7 +52,7 @@ pub struct Conflict<'a> {
 impl<'a> Conflict<'a> {
     /// Returns `None` unless the operations with these indices are transactions.
     pub fn between(history: &'a History, reader: u64, writer: u64) -> Option<Conflict<'a>> {
-        Some(Conflict { reader: Keys::of(history, reader)?, writer: Keys::of(history, writer)? })
+        Some(Conflict { reader: Keys::new(history, reader)?, writer: Keys::new(history, writer)? })
     }
 
     /// Names the cycle that an edge from the writer back to the reader closes, if the keys prove the name.
@@ -115,7 +115,7 @@ struct Keys<'a> {
 }
 
 impl<'a> Keys<'a> {
-    fn of(history: &'a History, index: u64) -> Option<Keys<'a>> {
+    fn new(history: &'a History, index: u64) -> Option<Keys<'a>> {
         let operation = history.operations().find(|operation| operation.index() == index)?;
         let has_result = operation.outcome() == Outcome::Ok && *operation.result() != Value::Nil;
         let Value::List(steps) = (if has_result { operation.result() } else { operation.argument() }) else {

@@ -89,18 +89,18 @@ impl<'a> Case<'a, '_> {
 
 /// Returns true if an order for a level is found. False proves nothing.
 pub(super) fn is_found(case: &Case<'_, '_>, shape: Shape, allowance: &Allowance) -> bool {
-    matches!(solve(&mut Saturation::of(&case.problem(shape)), allowance), Solution::Order)
+    matches!(solve(&mut Saturation::new(&case.problem(shape)), allowance), Solution::Order)
 }
 
 /// Decides a level, given by its shape.
 pub(super) fn decide(case: &Case<'_, '_>, shape: Shape, allowance: &Allowance) -> Decision {
     let problem = case.problem(shape);
-    let mut saturation = Saturation::of(&problem);
+    let mut saturation = Saturation::new(&problem);
     match solve(&mut saturation, allowance) {
         Solution::Order => Decision::Valid,
         Solution::GaveUp(reason) => Decision::Unknown(reason),
         Solution::Contradiction(contradiction) => {
-            let rows = Proof::of(&saturation, &contradiction).rows();
+            let rows = Proof::new(&saturation, &contradiction).rows();
             drop(saturation);
             Decision::Invalid(Box::new(explain(case, shape, rows, allowance)))
         }
@@ -119,7 +119,7 @@ fn solve(saturation: &mut Saturation<'_>, allowance: &Allowance) -> Solution {
         End::Fixpoint => {}
     }
     let Some(reach) = saturation.reach.take() else { return Solution::GaveUp("nothing was inferred".to_owned()) };
-    let mut choices = match Choices::of(saturation, &reach, allowance) {
+    let mut choices = match Choices::new(saturation, &reach, allowance) {
         Ok(choices) => choices,
         Err(reason) => return Solution::GaveUp(reason),
     };
@@ -135,7 +135,7 @@ const MAX_ROWS: usize = 300;
 
 /// Reports a contradiction, reduced to as few transactions as possible.
 fn explain(case: &Case<'_, '_>, shape: Shape, mut rows: Vec<u32>, allowance: &Allowance) -> Anomaly {
-    let mut subset = Subset::of(case.history, case.versions, &rows, case.guaranteed, shape.time);
+    let mut subset = Subset::new(case.history, case.versions, &rows, case.guaranteed, shape.time);
     while !is_contradictory(&subset, shape, allowance) {
         // The sources of their reads, and the readers of their writes, are needed as well.
         let more = with_neighbours(case.versions, &rows);
@@ -143,7 +143,7 @@ fn explain(case: &Case<'_, '_>, shape: Shape, mut rows: Vec<u32>, allowance: &Al
             return unreduced(rows);
         }
         rows = more;
-        subset = Subset::of(case.history, case.versions, &rows, case.guaranteed, shape.time);
+        subset = Subset::new(case.history, case.versions, &rows, case.guaranteed, shape.time);
     }
     if subset.rows.len() > MAX_ROWS {
         return unreduced(rows);
@@ -162,10 +162,10 @@ fn explain(case: &Case<'_, '_>, shape: Shape, mut rows: Vec<u32>, allowance: &Al
         }
     }
     let problem = subset.problem(shape);
-    let mut saturation = Saturation::of(&problem);
+    let mut saturation = Saturation::new(&problem);
     let anomaly = match solve(&mut saturation, allowance) {
         Solution::Contradiction(contradiction) => {
-            Proof::of(&saturation, &contradiction).explain(case.explainer, &subset.rows)
+            Proof::new(&saturation, &contradiction).explain(case.explainer, &subset.rows)
         }
         _ => alternatives::explain(&problem, case.explainer, &subset.rows, allowance),
     };
@@ -190,7 +190,7 @@ fn with_neighbours(versions: &Versions, rows: &[u32]) -> Vec<u32> {
 
 fn is_contradictory(subset: &Subset, shape: Shape, allowance: &Allowance) -> bool {
     let problem = subset.problem(shape);
-    matches!(solve(&mut Saturation::of(&problem), allowance), Solution::Contradiction(_) | Solution::NoChoice(_))
+    matches!(solve(&mut Saturation::new(&problem), allowance), Solution::Contradiction(_) | Solution::NoChoice(_))
 }
 
 fn unreduced(rows: Vec<u32>) -> Anomaly {

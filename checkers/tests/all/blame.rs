@@ -28,7 +28,7 @@ fn until(ops: &[Op], event: u32) -> Vec<Op> {
 fn the_first_impossible_operation_of_a_register_is_blamed() {
     let (model, mut invalid) = (ModelName::Kv, 0);
     for seed in 0..6_000 {
-        let shape = Shape { operations: 14, keys: 1 + seed % 3, distinct: seed % 2 == 0, ..Shape::of(model) };
+        let shape = Shape { operations: 14, keys: 1 + seed % 3, distinct: seed % 2 == 0, ..Shape::new(model) };
         let ops = definition::generate(shape, seed);
         let history = definition::history(model, &ops, true);
         let question = Question::new(Subject::Objects(model), Consistency::Level(Level::Linearizable));

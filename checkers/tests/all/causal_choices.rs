@@ -99,7 +99,7 @@ struct World<'a> {
 }
 
 impl<'a> World<'a> {
-    fn of(ops: &'a [Op], happened: Set, source: &'a [Option<Option<usize>>]) -> World<'a> {
+    fn new(ops: &'a [Op], happened: Set, source: &'a [Option<Option<usize>>]) -> World<'a> {
         let before = |at: usize| {
             (0..at).filter(move |&other| ops[other].process == ops[at].process && ops[other].outcome == EventType::Ok)
         };
@@ -283,7 +283,7 @@ impl<'a> World<'a> {
 /// Returns true if the level holds for some choice of a writer for each read that happened.
 fn some_choice(ops: &[Op], level: Level, happened: Set, source: &mut Vec<Option<Option<usize>>>) -> bool {
     let next = (0..ops.len()).find(|&at| happened >> at & 1 == 1 && ops[at].reads.is_some() && source[at].is_none());
-    let Some(at) = next else { return World::of(ops, happened, source).holds(level) };
+    let Some(at) = next else { return World::new(ops, happened, source).holds(level) };
     let shown = ops[at].reads.expect("it reads");
     let writer = |other: &usize| {
         *other != at

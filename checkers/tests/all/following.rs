@@ -49,7 +49,7 @@ fn followed(text: &[u8], seed: u64) -> (bool, usize) {
         held = held.max(settled.iter().filter(|settled| !**settled).count());
         Next::Forget(settled)
     };
-    let source = Pausing { text, chance: Chance::of(seed), paused: false };
+    let source = Pausing { text, chance: Chance::new(seed), paused: false };
     let rest = read_growing("h", source, &ReadOptions::default(), &mut look).expect("it is a history");
     (!is_broken && verdict(&rest) == Verdict::Valid, held)
 }
@@ -59,7 +59,7 @@ fn a_growing_history_has_the_final_verdict() {
     let histories = crate::effort::histories(300);
     let mut broken = 0;
     for seed in 0..histories {
-        let mut chance = Chance::of(seed);
+        let mut chance = Chance::new(seed);
         let mixture = Mixture {
             keys: 1 + chance.below(3) as i64,
             // Mostly distinct values.
@@ -68,7 +68,7 @@ fn a_growing_history_has_the_final_verdict() {
             info: [0, 1, 5][chance.below(3) as usize],
             fail: chance.below(10),
             skewed: chance.percent(50),
-            ..Mixture::of(400 + chance.below(1_500) as usize, 2 + chance.below(8) as usize)
+            ..Mixture::new(400 + chance.below(1_500) as usize, 2 + chance.below(8) as usize)
         };
         let mut ops = simulate(mixture, &mut chance);
         // Give some reads the result of another read.
@@ -95,7 +95,7 @@ fn a_growing_history_has_the_final_verdict() {
 #[test]
 fn few_operations_are_kept_in_memory() {
     for cas in [0, 20] {
-        let ops = simulate(Mixture { keys: 3, cas, ..Mixture::of(60_000, 10) }, &mut Chance::of(1));
+        let ops = simulate(Mixture { keys: 3, cas, ..Mixture::new(60_000, 10) }, &mut Chance::new(1));
         let mut text = Vec::new();
         write_json_lines(&definition::history(ModelName::Kv, &ops, true), &mut text)
             .expect("writing to a vector succeeds");

@@ -79,7 +79,7 @@ fn transactional_levels_are_consistent() {
 fn object_levels_are_consistent() {
     for model in [ModelName::Register, ModelName::CasRegister, ModelName::Kv] {
         for distinct in [false, true] {
-            let shape = Shape { distinct, operations: 8, processes: 4, keys: 2, ..Shape::of(model) };
+            let shape = Shape { distinct, operations: 8, processes: 4, keys: 2, ..Shape::new(model) };
             let mut counts = [0; 2];
             for seed in 0..histories() {
                 let ops = definition::generate(shape, seed);

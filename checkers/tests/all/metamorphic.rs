@@ -16,11 +16,11 @@ fn histories() -> u64 {
 
 /// Distinct values, few values, compare-and-sets, unknown outcomes and several keys.
 const MIXTURES: [Mixture; 5] = [
-    Mixture { cas: 20, writes: 30, ..Mixture::of(60, 8) },
-    Mixture { values: Some(4), writes: 40, fail: 3, ..Mixture::of(80, 8) },
-    Mixture { values: Some(5), cas: 30, writes: 20, info: 5, ..Mixture::of(80, 6) },
-    Mixture { cas: 20, writes: 30, info: 10, keys: 3, ..Mixture::of(120, 8) },
-    Mixture { values: Some(4), cas: 30, writes: 30, keys: 4, fail: 3, ..Mixture::of(150, 8) },
+    Mixture { cas: 20, writes: 30, ..Mixture::new(60, 8) },
+    Mixture { values: Some(4), writes: 40, fail: 3, ..Mixture::new(80, 8) },
+    Mixture { values: Some(5), cas: 30, writes: 20, info: 5, ..Mixture::new(80, 6) },
+    Mixture { cas: 20, writes: 30, info: 10, keys: 3, ..Mixture::new(120, 8) },
+    Mixture { values: Some(4), cas: 30, writes: 30, keys: 4, fail: 3, ..Mixture::new(150, 8) },
 ];
 
 fn int(number: i64) -> Value {
@@ -83,7 +83,7 @@ fn gist(verdict: &Verdict) -> (&'static str, Vec<(&'static str, Vec<OperationId>
 fn each(mut test: impl FnMut(u64, Mixture, Vec<Op>, &mut Chance)) {
     for seed in 0..histories() {
         let mixture = MIXTURES[seed as usize % MIXTURES.len()];
-        let mut chance = Chance::of(seed);
+        let mut chance = Chance::new(seed);
         let skewed = chance.percent(50);
         let mut ops = simulate(Mixture { skewed, ..mixture }, &mut chance);
         if chance.percent(66) {
@@ -156,8 +156,8 @@ fn adjacent_invocations_or_completions_can_be_swapped() {
 #[test]
 fn a_stale_read_makes_a_long_valid_history_invalid() {
     for seed in 0..histories().div_ceil(40) {
-        let mut chance = Chance::of(seed);
-        let mixture = Mixture { cas: 20, writes: 30, info: 3, ..Mixture::of(5_000, 10) };
+        let mut chance = Chance::new(seed);
+        let mixture = Mixture { cas: 20, writes: 30, info: 3, ..Mixture::new(5_000, 10) };
         let mut ops = simulate(mixture, &mut chance);
         assert_eq!(check(&ops), Verdict::Valid, "seed {seed}");
         let ends = |op: &Op| if op.completed == NEVER { op.invoked } else { op.completed };
@@ -179,7 +179,7 @@ fn a_stale_read_makes_a_long_valid_history_invalid() {
 fn a_history_can_be_split_at_an_idle_moment() {
     let (mut halves, mut broken) = (0, 0);
     for seed in 0..histories() {
-        let mut chance = Chance::of(seed);
+        let mut chance = Chance::new(seed);
         let mixture = Mixture { info: 0, keys: 1, ..MIXTURES[1 + seed as usize % 2] };
         let mut first = simulate(mixture, &mut chance);
         // Start the second part with a value that is written only once, so that everything after it starts from a known
@@ -265,8 +265,8 @@ fn the_verdict_on_many_keys_combines_those_on_each() {
 #[test]
 fn the_number_of_threads_does_not_change_the_verdict() {
     for seed in 0..histories().div_ceil(200) {
-        let mut chance = Chance::of(seed);
-        let mixture = Mixture { values: Some(6), cas: 20, writes: 30, info: 1, keys: 60, ..Mixture::of(30_000, 12) };
+        let mut chance = Chance::new(seed);
+        let mixture = Mixture { values: Some(6), cas: 20, writes: 30, info: 1, keys: 60, ..Mixture::new(30_000, 12) };
         let mut ops = simulate(mixture, &mut chance);
         spoil(&mut ops, 40, &mut chance);
         let history = renamed(&ops, |process| process, int, int);

@@ -44,7 +44,7 @@ fn agrees_with_the_definition(shapes: &[Shape]) {
 
 /// The usual mixtures: few and many processes, several objects, and different shares of unknown outcomes.
 fn mixtures(model: ModelName) -> Vec<Shape> {
-    let shape = Shape::of(model);
+    let shape = Shape::new(model);
     vec![
         shape,
         Shape { processes: 4, operations: 9, ..shape },
@@ -159,7 +159,7 @@ fn counter_matches_the_definition() {
 /// Applies a change to valid histories of containers, which must remain valid.
 fn keeps_valid_histories_valid(change: impl Fn(&mut Vec<Op>, i64)) {
     for model in [ModelName::FifoQueue, ModelName::UnorderedQueue, ModelName::Stack] {
-        let shape = Shape { distinct: true, operations: 14, processes: 5, ..Shape::of(model) };
+        let shape = Shape { distinct: true, operations: 14, processes: 5, ..Shape::new(model) };
         let mut valid = 0;
         for seed in 0..histories() / 10 {
             let mut ops = generate(shape, seed);
@@ -194,7 +194,7 @@ fn removing_an_empty_result_keeps_a_valid_history_valid() {
 fn renaming_elements_and_processes_changes_nothing() {
     for model in [ModelName::FifoQueue, ModelName::UnorderedQueue, ModelName::Stack, ModelName::ReentrantMutex] {
         for distinct in [false, true] {
-            let shape = Shape { distinct, operations: 12, processes: 4, ..Shape::of(model) };
+            let shape = Shape { distinct, operations: 12, processes: 4, ..Shape::new(model) };
             for seed in 0..histories() / 10 {
                 let mut ops = generate(shape, seed);
                 let before = check(shape, &ops);
@@ -215,7 +215,7 @@ fn planted(model: ModelName, change: impl Fn(&mut Vec<Op>, usize) -> bool) -> Ve
         ModelName::PriorityQueue => &["delete-max"],
         _ => &[],
     };
-    let shape = Shape { distinct: true, operations: 10_000, processes: 10, unknown: 0, without, ..Shape::of(model) };
+    let shape = Shape { distinct: true, operations: 10_000, processes: 10, unknown: 0, without, ..Shape::new(model) };
     let mut found = Vec::new();
     for seed in 0..5 {
         let mut ops = long(shape, seed);

@@ -94,7 +94,7 @@ fn violation(history: &History, name: ModelName) -> Option<Anomaly> {
 fn true_orders<M: Model>(name: ModelName, model: &M) -> usize {
     let mut tested = 0;
     for seed in 0..crate::effort::histories(3_000) {
-        let ops = definition::generate(Shape { distinct: seed % 3 == 0, ..Shape::of(name) }, seed);
+        let ops = definition::generate(Shape { distinct: seed % 3 == 0, ..Shape::new(name) }, seed);
         let history = &definition::history(name, &ops, false);
         let Some(anomaly) = violation(history, name) else { continue };
         let case = || format!("seed {seed} of {name:?}: {anomaly:#?}\n{ops:?}");
@@ -124,7 +124,7 @@ fn each_order_of_a_proof_is_part_of_a_legal_order_of_the_history() {
         true_orders(ModelName::Mutex, &Register(Value::text("free"))),
         true_orders(ModelName::Counter, &Counter),
         true_orders(ModelName::MultiRegister, &MultiRegister::default()),
-        true_orders(ModelName::Semaphore, &Semaphore::of(Some(&Value::Int(PERMITS)))),
+        true_orders(ModelName::Semaphore, &Semaphore::new(Some(&Value::Int(PERMITS)))),
         true_orders(ModelName::OwnerMutex, &OwnedMutex::OWNER),
         true_orders(ModelName::ReentrantFencedMutex, &OwnedMutex::REENTRANT_FENCED),
         true_orders(ModelName::Set, &Set),

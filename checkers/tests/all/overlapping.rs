@@ -41,7 +41,7 @@ fn agrees_with_the_plain_search(mixtures: &[Mixture]) {
     let mut counts = Counts::default();
     for seed in 0..histories() {
         let mixture = mixtures[seed as usize % mixtures.len()];
-        let mut chance = Chance::of(seed);
+        let mut chance = Chance::new(seed);
         let operations = chance.of_range(mixture.operations / 2..mixture.operations + 1);
         let skewed = chance.percent(50);
         let mut ops = simulate(Mixture { operations, skewed, ..mixture }, &mut chance);
@@ -100,7 +100,7 @@ fn drawn(ops: &[Op]) -> String {
     ops.iter().enumerate().map(line).collect()
 }
 
-const BASE: Mixture = Mixture { operations: 60, fail: 3, ..Mixture::of(60, 8) };
+const BASE: Mixture = Mixture { operations: 60, fail: 3, ..Mixture::new(60, 8) };
 
 #[test]
 fn distinct_values() {

@@ -256,7 +256,7 @@ fn is_found(mixtures: &[Mixture], plant: impl Fn(Mixture, Kind, &mut Chance) -> 
     for mixture in mixtures {
         for kind in KINDS.into_iter().filter(|kind| mixture.cas > 0 || !kind.needs_cas()) {
             for seed in 0..histories() {
-                let Planted { ops, culprits } = plant(*mixture, kind, &mut Chance::of(seed));
+                let Planted { ops, culprits } = plant(*mixture, kind, &mut Chance::new(seed));
                 let keyed = mixture.keys > 1;
                 let verdict = check(&ops, keyed);
                 let told = || {
@@ -278,7 +278,7 @@ fn is_found(mixtures: &[Mixture], plant: impl Fn(Mixture, Kind, &mut Chance) -> 
     }
 }
 
-const FEW: Mixture = Mixture { fail: 3, writes: 30, ..Mixture::of(10_000, 10) };
+const FEW: Mixture = Mixture { fail: 3, writes: 30, ..Mixture::new(10_000, 10) };
 const MANY: Mixture = Mixture { processes: 30, ..FEW };
 
 #[test]

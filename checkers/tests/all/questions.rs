@@ -211,7 +211,7 @@ fn the_earliest_violation_comes_first() {
 
 /// Asserts that the first anomaly of a random history is the earliest. Returns false if the history is valid.
 fn begins_with_the_earliest(model: ModelName, seed: u64) -> bool {
-    let shape = Shape { operations: 10, processes: 3, keys: 2, ..Shape::of(model) };
+    let shape = Shape { operations: 10, processes: 3, keys: 2, ..Shape::new(model) };
     let ops = definition::generate(Shape { distinct: seed.is_multiple_of(2), ..shape }, seed);
     let history = definition::history(model, &ops, true);
     let question = of(Subject::Objects(model), Level::Linearizable);

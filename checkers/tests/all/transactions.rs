@@ -97,7 +97,7 @@ mod search {
     }
 
     impl<'a> Search<'a> {
-        pub fn of(workload: Workload, txns: &'a [Txn], real_time: bool) -> Search<'a> {
+        pub fn new(workload: Workload, txns: &'a [Txn], real_time: bool) -> Search<'a> {
             let is_before = |one: &Txn, other: &Txn| {
                 let is_related = real_time || one.process == other.process;
                 is_related && one.outcome == Outcome::Ok && one.completed < other.invoked
@@ -174,7 +174,7 @@ fn longer_histories_match_a_state_search() {
             (Level::StrongSnapshotIsolation, true, false),
         ];
         for (at, (level, real_time, is_serial)) in expected.into_iter().enumerate() {
-            let holds = search::Search::of(workload, &txns, real_time).has_order(is_serial);
+            let holds = search::Search::new(workload, &txns, real_time).has_order(is_serial);
             let word = if holds { "valid" } else { "invalid" };
             assert_eq!(analysis.verdict(level).word(), word, "seed {seed}, {level:?}\n{text}");
             counts[at][usize::from(holds)] += 1;

@@ -28,7 +28,7 @@ pub(crate) struct Shape {
 
 impl Shape {
     /// Eight operations of three processes on one object, with repeated values.
-    pub(crate) fn of(model: ModelName) -> Shape {
+    pub(crate) fn new(model: ModelName) -> Shape {
         Shape { model, operations: 8, processes: 3, keys: 1, distinct: false, unknown: 2, without: &[] }
     }
 }

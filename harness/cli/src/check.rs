@@ -226,7 +226,7 @@ fn printout(arguments: &CheckArguments, options: &CheckOptions, file: &Path, jso
     Ok(Printout {
         status: result.status(),
         text: if json { result.json()? } else { result.text() + &page },
-        recording: (arguments.files.len() > 1).then(|| Recording::of(&result.file, &result.checked.history)),
+        recording: (arguments.files.len() > 1).then(|| Recording::new(&result.file, &result.checked.history)),
     })
 }
 

@@ -159,7 +159,7 @@ fn answer(
     let mut sweep = None;
     if let Some(Points { option, all }) = points {
         study.scenario.notes.extend(sweep::side_effects(option, all, measurements));
-        let mut points = vec![SweepPoint::of(all[0].0.clone(), &first.report(&study, ahead.clone()))];
+        let mut points = vec![SweepPoint::new(all[0].0.clone(), &first.report(&study, ahead.clone()))];
         for (measurement, (value, _)) in measurements.iter().zip(all).skip(1) {
             points.push(further_point(measurement, option, value, &mut study, &mut incidents)?);
         }
@@ -204,7 +204,7 @@ fn further_point(
     }
 
     let ahead = measurement.test_leads(&study, &options, incidents)?;
-    Ok(SweepPoint::of(value.to_owned(), &measurement.report(&study, ahead)))
+    Ok(SweepPoint::new(value.to_owned(), &measurement.report(&study, ahead)))
 }
 
 /// Writes the page, and prints the answer.

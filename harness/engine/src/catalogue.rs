@@ -337,7 +337,7 @@ where
     F::Client: Invoke<W>,
 {
     warn_if_tokio_is_not_seeded();
-    pair_family::<F, W>(workload, SystemInfo::of_family::<F>(), Conditions::default())
+    pair_family::<F, W>(workload, SystemInfo::for_family::<F>(), Conditions::default())
 }
 
 /// Pairs a built-in system with a workload, for some of its modes.
@@ -347,7 +347,7 @@ where
     W: Workload + Send + Sync,
     F::Client: Invoke<W>,
 {
-    let mut info = without_signals(SystemInfo::of_family::<F>());
+    let mut info = without_signals(SystemInfo::for_family::<F>());
     info.modes.retain(serves);
     pair_family::<F, W>(workload, info, Conditions { ignores_spans: true, ..Conditions::default() })
 }
@@ -377,7 +377,7 @@ where
     F::Client: Invoke<W>,
 {
     let mut info =
-        SystemInfo { summary: F::SUMMARY.to_owned(), ..without_signals(SystemInfo::of_system(&build(None), claims)) };
+        SystemInfo { summary: F::SUMMARY.to_owned(), ..without_signals(SystemInfo::for_system(&build(None), claims)) };
     info.defects = F::DEFECTS.iter().map(|defect| defect.info).filter(|defect| defect.mode == name).collect();
     info.modes[0].name = name.to_owned();
     info.modes[0].summary = summary.to_owned();
@@ -405,7 +405,7 @@ where
     warn_if_tokio_is_not_seeded();
     let unclaimed = workload.rules().into_iter().map(Claim::Rule).filter(|rule| !claims.contains(rule));
     let claims: Vec<Claim> = claims.iter().copied().chain(unclaimed).collect();
-    let info = SystemInfo::of_system(&system, &claims);
+    let info = SystemInfo::for_system(&system, &claims);
     Box::new(Pair { source: SingleSystem(Arc::new(system)), info, workload, conditions })
 }
 
@@ -446,7 +446,7 @@ where
             Purpose::Inspection => (&plan.content_hash(), None, true),
             Purpose::Campaign { traces, is_kept } => (&plan.hash.clone(), traces, is_kept),
         };
-        let traces = traces.map(|directory| TraceFolder::of_run(directory, &plan.name));
+        let traces = traces.map(|directory| TraceFolder::for_run(directory, &plan.name));
         let whole = Options { plan_hash, traces: traces.as_ref(), depth: tap::requested(), has_spans: true };
         if is_kept || !self.conditions.ignores_spans {
             return self.run_with(plan, whole);
@@ -485,7 +485,7 @@ impl<O: Source, W: Workload + Sync> Pair<O, W> {
 
         let mut execution = self.conditions.isolate(&plan, &|| {
             let system = self.source.build(&plan.system.mode, plan.system.defect.as_deref());
-            let state = FinalState::of(&subject.mode, &subject.workload);
+            let state = FinalState::new(&subject.mode, &subject.workload);
             runner::run_with(&plan, &subject.workload, state, system, &self.conditions.supervisor, options)
         })?;
 

@@ -140,7 +140,7 @@ struct Holder {
 }
 
 impl Holder {
-    fn of(lock: &'static Mutex<()>) -> Holder {
+    fn new(lock: &'static Mutex<()>) -> Holder {
         let waiter = std::fs::canonicalize("/proc/thread-self/status").expect("Linux describes its threads");
         let is_wanted = Arc::new(AtomicBool::new(false));
         let (send, is_held) = mpsc::channel();
@@ -172,7 +172,7 @@ fn is_blocked(status: &Path) -> bool {
 #[test]
 fn unsimulated_code_waits_in_real_time() {
     static SHARED: Mutex<()> = Mutex::new(());
-    let other = Holder::of(&SHARED);
+    let other = Holder::new(&SHARED);
     let simulating = simulate(&ANSWERS);
     let begun = Instant::now();
     thread::spawn(|| thread::sleep(Duration::from_secs(1)));
@@ -185,7 +185,7 @@ fn unsimulated_code_waits_in_real_time() {
 #[test]
 fn waiting_for_a_lock_of_the_whole_program_keeps_the_turn() {
     static SHARED: Mutex<()> = Mutex::new(());
-    let other = Holder::of(&SHARED);
+    let other = Holder::new(&SHARED);
     let simulating = simulate(&ANSWERS);
     let (send, turns) = mpsc::channel();
     let waiting = thread::spawn(move || send.send(()));

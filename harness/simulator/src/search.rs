@@ -225,7 +225,7 @@ mod tests {
         let plan = |faults: &[&'static str], seed| {
             let faults = Some(faults.to_vec());
             let scenario = Scenario { faults, nodes: Some(5), ..Scenario::new("raft-kv", "log") };
-            scenario.plan(&shakedown_workloads::Kv::default(), seed, &SystemInfo::of_family::<RaftKv>())
+            scenario.plan(&shakedown_workloads::Kv::default(), seed, &SystemInfo::for_family::<RaftKv>())
         };
         let all = ordinary_kinds();
         let mut spared = 0;
@@ -265,7 +265,7 @@ mod tests {
 
     #[test]
     fn faults_without_effect_are_not_drawn() {
-        let system = SystemInfo::of_family::<RaftKv>();
+        let system = SystemInfo::for_family::<RaftKv>();
         for (nodes, never) in [
             (1, vec!["partition", "one-way", "ring", "bridge", "flapping", "stall"]),
             (2, vec!["ring", "bridge", "stall"]),
@@ -280,7 +280,7 @@ mod tests {
 
     #[test]
     fn plans_with_stand_ins_are_valid() {
-        let mut system = SystemInfo::of_family::<RaftKv>();
+        let mut system = SystemInfo::for_family::<RaftKv>();
         system.modes[0].properties.stand_ins = vec!["db".to_owned()];
 
         for kind in ordinary_kinds() {
@@ -294,7 +294,7 @@ mod tests {
 
     #[test]
     fn late_messages_have_a_kind_of_the_system() {
-        let system = SystemInfo::of_family::<RaftKv>();
+        let system = SystemInfo::for_family::<RaftKv>();
         let mut late = 0;
         for seed in 0..100 {
             let scenario = Scenario { operations: Some(1), ..Scenario::new("raft-kv", "log") };
@@ -308,7 +308,7 @@ mod tests {
 
     #[test]
     fn excluded_faults_are_drawn_only_on_request() {
-        let system = SystemInfo::of_family::<RaftKv>();
+        let system = SystemInfo::for_family::<RaftKv>();
         let plan = |mode: &str, faults: Option<Vec<&'static str>>, seed| {
             let scenario = Scenario { faults, ..Scenario::new("raft-kv", mode) };
             scenario.plan(&shakedown_workloads::Kv::default(), seed, &system)
@@ -325,7 +325,7 @@ mod tests {
 
     #[test]
     fn lasting_faults_and_clock_drift_respect_the_mode() {
-        let mut system = SystemInfo::of_family::<RaftKv>();
+        let mut system = SystemInfo::for_family::<RaftKv>();
         system.modes[0].properties.never_meets = vec![FaultName::OneWay, FaultName::Partition, FaultName::Stall];
         system.modes[0].properties.excludes = vec![FaultName::Kill];
         system.modes[0].properties.drift_bound = Some(0.1);
@@ -352,7 +352,7 @@ mod tests {
 
     #[test]
     fn damaged_disks_are_a_minority_and_exclude_membership_changes() {
-        let system = SystemInfo::of_family::<RaftKv>();
+        let system = SystemInfo::for_family::<RaftKv>();
         let (mut damaged, mut changed) = (0, 0);
         for seed in 0..300 {
             let scenario = Scenario::new("raft-kv", "log");

@@ -147,7 +147,7 @@ impl Server {
         loop {
             while let Some((frame, length)) = decode(&received).map_err(io::Error::other)? {
                 received.drain(..length);
-                let request = Request::of(frame)?;
+                let request = Request::new(frame)?;
                 if request.name == "QUIT" {
                     put(&ok(), &mut answers)?;
                     return stream.write_all(&answers).await;

@@ -94,7 +94,7 @@ pub enum Consensus {
 
 impl Design {
     /// A design with this mechanism.
-    pub fn of(mechanism: Mechanism) -> Design {
+    pub fn new(mechanism: Mechanism) -> Design {
         Design { mechanism: Some(mechanism), ..Design::default() }
     }
 

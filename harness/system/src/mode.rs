@@ -79,7 +79,7 @@ pub struct ModeInfo {
 
 impl SystemInfo {
     /// Describes a system with modes.
-    pub fn of_family<F: SystemWithModes>() -> SystemInfo {
+    pub fn for_family<F: SystemWithModes>() -> SystemInfo {
         let mode = |mode: &Mode<F::Mode>| {
             let system = F::new(mode.value, None);
             let info = ModeInfo::new(system.properties(), mode.name, mode.summary, mode.claims);
@@ -94,7 +94,7 @@ impl SystemInfo {
     }
 
     /// Describes a system with a single mode and these claims.
-    pub fn of_system<S: System>(system: &S, claims: &[Claim]) -> SystemInfo {
+    pub fn for_system<S: System>(system: &S, claims: &[Claim]) -> SystemInfo {
         let mut properties = system.properties();
         properties.excludes.extend(system.excludes().iter().filter_map(|name| FaultName::named(name)));
 

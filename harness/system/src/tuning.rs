@@ -58,7 +58,7 @@ const LARGE_TABLE: usize = 1 << 24;
 pub struct Tuning(u16);
 
 impl Tuning {
-    pub fn of(switches: &[Switch]) -> Tuning {
+    pub fn new(switches: &[Switch]) -> Tuning {
         Tuning(switches.iter().fold(0, |bits, switch| bits | 1 << *switch as u8))
     }
 

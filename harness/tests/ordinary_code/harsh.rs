@@ -33,7 +33,7 @@ impl System for Service {
     }
 
     fn client(&self, client: Client) -> Caller {
-        Caller::of(client.home(), 80)
+        Caller::new(client.home(), 80)
     }
 }
 
@@ -44,7 +44,7 @@ struct Caller {
 }
 
 impl Caller {
-    fn of(node: &str, port: u16) -> Caller {
+    fn new(node: &str, port: u16) -> Caller {
         Caller { address: format!("{node}:{port}"), stream: None }
     }
 

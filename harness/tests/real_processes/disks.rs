@@ -7,7 +7,7 @@ use crate::project::{Project, eventually};
 const REDIS: &str = "run --system redis-aof.toml --seed 0 --time 3s --clients 4";
 
 fn redis() -> Project {
-    Project::of_findings().edit("redis-aof.toml", "fault_ms", "converge_ms = 0\nfault_ms")
+    Project::for_findings().edit("redis-aof.toml", "fault_ms", "converge_ms = 0\nfault_ms")
 }
 
 #[test]
@@ -25,8 +25,8 @@ fn a_power_loss_takes_only_what_was_not_synced() {
 #[ignore = "needs PostgreSQL"]
 fn lost_commits_are_counted_and_unseen_syncs_cause_no_alarm() {
     let run = "run --system postgres-fsync.toml --seed 0 --time 2s --clients 3 --mode";
-    Project::of_findings().expect(&format!("{run} no-fsync"), 1, "acknowledged commits are lost");
-    Project::of_findings().expect(&format!("{run} open-datasync"), 3, "the server uses O_SYNC or O_DSYNC");
+    Project::for_findings().expect(&format!("{run} no-fsync"), 1, "acknowledged commits are lost");
+    Project::for_findings().expect(&format!("{run} open-datasync"), 3, "the server uses O_SYNC or O_DSYNC");
 }
 
 #[test]

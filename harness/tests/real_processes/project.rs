@@ -60,7 +60,7 @@ impl Project {
     }
 
     /// A project with the files of `harness/trials/findings`.
-    pub fn of_findings() -> Project {
+    pub fn for_findings() -> Project {
         let project = Project::empty();
         for entry in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/findings")).unwrap().flatten() {
             _ = fs::copy(entry.path(), project.path("").join(entry.file_name()));

@@ -42,7 +42,7 @@ fn postgres_on_loopback_asks_for_the_password_and_leaves_no_memory() {
     let intruder =
         r#"["sh", "-c", "PGPASSWORD=guess psql -h {host} -p {port} -U postgres -l; cat data/postmaster.pid"]"#;
     let mut project =
-        Project::of_findings().edit("postgres-fsync.toml", "prepare = [", &format!("prepare = [{intruder}, "));
+        Project::for_findings().edit("postgres-fsync.toml", "prepare = [", &format!("prepare = [{intruder}, "));
     project.namespaces = "off";
     project.expect("run --system postgres-fsync.toml --mode fsync --seed 0 --time 1s --faults none", 0, "PASSED");
 

@@ -83,6 +83,10 @@ impl RunRecord {
     /// The command that keeps the failure, if a report should offer it. Real runs are reduced only on request.
     pub fn keep_command(&self, program: &str) -> Option<String> {
         let is_new = self.effect() == VerdictWord::Invalid && !self.marks.is_kept && self.example().is_none();
-        if is_new && (self.is_reduced() || self.has_programs()) { ReplayCommand::of(self).keep(program) } else { None }
+        if is_new && (self.is_reduced() || self.has_programs()) {
+            ReplayCommand::from_record(self).keep(program)
+        } else {
+            None
+        }
     }
 }

@@ -61,7 +61,7 @@ enum Meaning<'a> {
 /// Returns the faults of a history in the order of their start. A fault whose nodes came back at different times is
 /// listed once for each time.
 pub fn faults(history: &History) -> Vec<RecordedFault<'_>> {
-    let mut tracker = FaultTracker::of(history.nemesis());
+    let mut tracker = FaultTracker::new(history.nemesis());
     for action in actions(history.nemesis()) {
         match tracker.meaning(action.event) {
             Meaning::Begins { kind, lasts } => tracker.begin(&action, kind, lasts),
@@ -100,7 +100,7 @@ struct FaultTracker<'a> {
 }
 
 impl<'a> FaultTracker<'a> {
-    fn of(events: &'a [NemesisEvent]) -> FaultTracker<'a> {
+    fn new(events: &'a [NemesisEvent]) -> FaultTracker<'a> {
         let functions: HashSet<&str> = events.iter().map(|event| &*event.function).collect();
         FaultTracker {
             ended_kinds: functions.iter().filter_map(|function| kind_beside(function, &ENDS)).collect(),

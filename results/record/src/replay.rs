@@ -43,7 +43,7 @@ impl ReplayCommand {
     }
 
     /// The command that a record stores.
-    pub fn of(record: &RunRecord) -> ReplayCommand {
+    pub fn from_record(record: &RunRecord) -> ReplayCommand {
         ReplayCommand::decode(&record.replay)
     }
 
@@ -62,7 +62,7 @@ impl ReplayCommand {
     pub fn shortest(record: &RunRecord) -> ReplayCommand {
         match &record.directory {
             Some(folder) => ReplayCommand::new(Path::new(folder.strip_prefix(DEFAULT_DIRECTORY).unwrap_or(folder))),
-            None => ReplayCommand::of(record),
+            None => ReplayCommand::from_record(record),
         }
     }
 

@@ -25,7 +25,7 @@ pub struct Saturation {
 
 impl Saturation {
     /// Returns the estimate, or `None` if there are too few runs.
-    pub fn of(runs: &[RunRecord]) -> Option<Saturation> {
+    pub fn from_runs(runs: &[RunRecord]) -> Option<Saturation> {
         let mut states = States::default();
         runs.iter().for_each(|run| states.add(run));
         states.saturation()

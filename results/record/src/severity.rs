@@ -38,7 +38,7 @@ pub enum Outage {
 
 impl Severity {
     /// Measures the faults that took effect.
-    pub fn of_faults(faults: &[FaultRecord], outage_of: impl Fn(&FaultRecord) -> Option<Outage>) -> Severity {
+    pub fn for_faults(faults: &[FaultRecord], outage_of: impl Fn(&FaultRecord) -> Option<Outage>) -> Severity {
         let span = |fault: &FaultRecord| Some(fault.began?..fault.ended?);
         let effective = || faults.iter().filter(|fault| fault.took_effect());
         let [longest_kill_ms, longest_silence_ms] = [Outage::Kill, Outage::Silence].map(|outage| {

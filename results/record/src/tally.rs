@@ -83,7 +83,7 @@ impl Tally {
     pub fn add(&mut self, mut run: RunRecord) {
         self.add_to_totals(&run);
         let next = self.listed.len();
-        let (first, listed) = self.kinds.entry(Kind::of(&run)).or_insert((next, 0));
+        let (first, listed) = self.kinds.entry(Kind::new(&run)).or_insert((next, 0));
         let is_valid = run.verdict == VerdictWord::Valid;
         let wanted = if is_valid { 1 } else { LISTED_OF_A_KIND };
         if self.totals.runs > LISTED && *listed >= wanted && run.directory.is_none() {
@@ -309,7 +309,7 @@ impl Reached {
 }
 
 impl Kind {
-    fn of(run: &RunRecord) -> Kind {
+    fn new(run: &RunRecord) -> Kind {
         let first = run.anomalies.first().filter(|_| run.verdict != VerdictWord::Valid);
         Kind {
             setup: setup(run),

@@ -190,7 +190,7 @@ fn effect(name: &str, count: u64) -> String {
     // This key of the records also counts commands that timed out, which may have taken effect.
     let name = if name == "commands refused" { "commands unconfirmed" } else { name };
     let stored = visible(&name.replace('_', " "));
-    let Measure { name, unit, .. } = Measure::of_effect(&stored);
+    let Measure { name, unit, .. } = Measure::from_effect(&stored);
     let number = grouped(count);
 
     if unit == Unit::Milliseconds {

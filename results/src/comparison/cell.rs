@@ -37,19 +37,19 @@ impl Cell {
 
     /// Shows a time or a count with its spread.
     pub(crate) fn number(figure: Option<Figure>) -> Cell {
-        Cell::of(figure, (1.0, f64::INFINITY), number)
+        Cell::new(figure, (1.0, f64::INFINITY), number)
     }
 
     /// Like [`Cell::number`], for latencies, which may be fractions of a millisecond.
     pub(crate) fn latency(figure: Option<Figure>) -> Cell {
-        Cell::of(figure, (1.0, f64::INFINITY), milliseconds)
+        Cell::new(figure, (1.0, f64::INFINITY), milliseconds)
     }
 
     /// Shows milliseconds as seconds.
     pub(crate) fn seconds(figure: Option<Figure>) -> Cell {
         let seconds =
             |value: f64| if value > 0.0 && value < 0.995 { format!("{:.2}", value.max(0.01)) } else { number(value) };
-        let cell = Cell::of(figure, (1e-3, f64::INFINITY), seconds);
+        let cell = Cell::new(figure, (1e-3, f64::INFINITY), seconds);
         Cell { spread: if cell.range.is_empty() { String::new() } else { format!(" ({})", cell.range) }, ..cell }
     }
 
@@ -63,7 +63,7 @@ impl Cell {
 
     /// Shows a share in percent, with its spread.
     pub(crate) fn percent(figure: Option<Figure>) -> Cell {
-        Cell::of(figure, (100.0, 100.0), percent)
+        Cell::new(figure, (100.0, 100.0), percent)
     }
 
     /// Like [`Cell::percent`], but coloured if many requests got no answer, on average or in the worst plan.
@@ -76,7 +76,7 @@ impl Cell {
         Cell { class, ..Cell::percent(figure) }
     }
 
-    fn of(figure: Option<Figure>, (scale, limit): (f64, f64), rounded: fn(f64) -> String) -> Cell {
+    fn new(figure: Option<Figure>, (scale, limit): (f64, f64), rounded: fn(f64) -> String) -> Cell {
         let Some(figure) = figure else { return Cell::text(DASH) };
         let [text, least, most] = [figure.mean, figure.least, figure.most].map(|value| rounded(value * scale));
         if figure.least == figure.most {
@@ -146,7 +146,7 @@ mod tests {
     #[test]
     fn rounding_hides_neither_a_failure_nor_a_spread() {
         let shown = |cell: Cell| format!("{}{} {}", cell.text, cell.spread, cell.range);
-        let share = |values: &[f64]| shown(Cell::percent(Figure::of(values.iter().copied())));
+        let share = |values: &[f64]| shown(Cell::percent(Figure::from_values(values.iter().copied())));
         assert_eq!(share(&[0.996]), "99.6 ");
         assert_eq!(share(&[0.99999]), "99.9 ");
         assert_eq!(share(&[0.00001]), "0.1 ");
@@ -155,8 +155,8 @@ mod tests {
         assert_eq!(share(&[0.5, 0.501]), "50±1 ");
         assert_eq!(share(&[0.4, 1.0, 1.0]), "80 (40–100) 40–100");
         assert_eq!(share(&[]), "– ");
-        assert_eq!(shown(Cell::number(Figure::of([0.0, 0.0, 0.0, 0.0, 1.0]))), "0.2 (0–1) 0–1");
-        assert_eq!(shown(Cell::number(Figure::of([1_200.0, 1_300.4]))), "1,250±51 1,200–1,300");
+        assert_eq!(shown(Cell::number(Figure::from_values([0.0, 0.0, 0.0, 0.0, 1.0]))), "0.2 (0–1) 0–1");
+        assert_eq!(shown(Cell::number(Figure::from_values([1_200.0, 1_300.4]))), "1,250±51 1,200–1,300");
     }
 
     #[test]
@@ -168,12 +168,12 @@ mod tests {
         assert_eq!(number(0.94, 0.0, 1.9), "0.9 (0–1.9)");
         assert_eq!(number(200.0, 199.0, 215.0), "200±15");
         assert_eq!(number(2.5, 1.3, 3.7), "2.5±1.2");
-        assert_eq!(shown(Cell::percent(Figure::of([0.952, 1.0]))), "98 (95–100)");
+        assert_eq!(shown(Cell::percent(Figure::from_values([0.952, 1.0]))), "98 (95–100)");
     }
 
     #[test]
     fn one_poor_plan_colours_an_availability() {
-        let class = |values: [f64; 3]| Cell::availability(Figure::of(values)).class;
+        let class = |values: [f64; 3]| Cell::availability(Figure::from_values(values)).class;
         assert_eq!([[0.4, 1.0, 1.0], [0.6, 1.0, 1.0], [0.9, 1.0, 1.0]].map(class), ["poor", "reduced", ""]);
     }
 }

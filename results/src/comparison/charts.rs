@@ -36,7 +36,7 @@ impl Axis {
     }
 
     /// Returns an axis between round numbers that covers all times.
-    fn of_times(times: impl Iterator<Item = f64>, pixels: [f64; 2]) -> Axis {
+    fn for_times(times: impl Iterator<Item = f64>, pixels: [f64; 2]) -> Axis {
         let (least, most) = times.fold((f64::MAX, 1.0_f64), |(least, most), time| (least.min(time), most.max(time)));
         let least = round_numbers().rfind(|round| *round <= least.min(most)).unwrap_or(0.0).max(SHORTEST_MS);
         Axis { values: [least, round_up(most.max(least * 2.0))], pixels, is_logarithmic: true }

@@ -24,7 +24,7 @@ pub(super) struct Rank {
 }
 
 impl Rank {
-    pub(crate) fn of(study: &Study, mode: &MeasuredMode, table: &[&MeasuredMode]) -> Rank {
+    pub(crate) fn new(study: &Study, mode: &MeasuredMode, table: &[&MeasuredMode]) -> Rank {
         let positions = |holds: fn(&Study, &MeasuredMode, &MeasuredMode) -> bool| {
             let positions = (0..table.len()).filter(|at| holds(study, mode, table[*at]));
             positions.map(|at| at.to_string()).collect::<Vec<_>>().join(" ")

@@ -19,7 +19,7 @@ impl ModeRecord {
 }
 
 impl Conditions {
-    pub(crate) fn of<'a>(modes: impl IntoIterator<Item = &'a ModeRecord>) -> Conditions {
+    pub(crate) fn new<'a>(modes: impl IntoIterator<Item = &'a ModeRecord>) -> Conditions {
         Conditions(distinct(modes.into_iter().filter_map(ModeRecord::condition)))
     }
 

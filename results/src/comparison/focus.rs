@@ -22,7 +22,7 @@ pub(super) struct Focus<'a> {
 
 impl<'a> Focus<'a> {
     /// Returns `None` for records without situations.
-    pub(crate) fn of(modes: &[&'a MeasuredMode]) -> Option<Focus<'a>> {
+    pub(crate) fn from_modes(modes: &[&'a MeasuredMode]) -> Option<Focus<'a>> {
         let situations = situations(modes);
         let (calm, all) = situations.split_first()?;
         let failures: Vec<&Situation> = all.iter().copied().filter(|failure| !pools_roles(failure, all)).collect();

@@ -88,7 +88,7 @@ impl Study {
         let mut y = 4.0;
         let mut lanes = Vec::new();
         for (mode, timeline) in &modes {
-            let lane = Lane::of(mode, timeline, &nodes, y, x);
+            let lane = Lane::new(mode, timeline, &nodes, y, x);
             y = lane.line;
             lanes.push(lane);
         }
@@ -134,7 +134,7 @@ const LATE: &str = "A cross is an access by a node that had already been replace
 
 impl Lane {
     /// Each tenure goes into the first row that is free.
-    fn of(mode: &ModeRecord, timeline: &TimelineRecord, nodes: &[&str], top: f64, x: impl Fn(f64) -> f64) -> Lane {
+    fn new(mode: &ModeRecord, timeline: &TimelineRecord, nodes: &[&str], top: f64, x: impl Fn(f64) -> f64) -> Lane {
         let (name, tenures) = (mode.short_name(), tenures(&timeline.held));
         let mut rows: Vec<f64> = Vec::new();
         let mut bars = Vec::new();
@@ -276,7 +276,7 @@ mod tests {
             vec![held("n2", 1, 0.0, 2e3, false), held("n2", 1, 2e3, 4e3, true), held("n3", 2, 3e3, 6e3, false)];
         let apart = vec![held("n2", 1, 0.0, 2e3, false), held("n3", 2, 3e3, 6e3, false)];
         let modes = vec![mode("lease", overlapping), mode("stonith", apart), mode("other", Vec::new())];
-        let chart = Study::of_records(modes).holding().unwrap();
+        let chart = Study::from_records(modes).holding().unwrap();
         let (lease, stonith) = (&chart.modes[0], &chart.modes[1]);
         assert_eq!(chart.modes.len(), 2);
         let rows = |lane: &Lane| {

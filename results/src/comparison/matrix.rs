@@ -56,7 +56,7 @@ impl GuaranteeRecord {
 }
 
 impl Entry {
-    pub(crate) fn of(mode: &ModeRecord, name: &str) -> Entry {
+    pub(crate) fn new(mode: &ModeRecord, name: &str) -> Entry {
         let Some(guarantee) = mode.guarantee(name) else {
             return Entry { class: "open", text: "not tested", ..Entry::default() };
         };
@@ -75,9 +75,9 @@ impl Entry {
         Entry { class, sign, text, title, run: example.and_then(|example| example.run.clone()), command: None }
     }
 
-    /// Like [`Entry::of`], for a page whose maker has not looked for examples.
+    /// Like [`Entry::new`], for a page whose maker has not looked for examples.
     fn with_command(mode: &ModeRecord, name: &str) -> Entry {
-        let entry = Entry::of(mode, name);
+        let entry = Entry::new(mode, name);
         let lacks_page = entry.run.is_none() && mode.guarantee(name).is_some_and(|guarantee| !guarantee.claimed);
         let command = format!("shakedown compare {} --need {name} --lose none --seeds 1", mode.name());
         Entry { command: lacks_page.then(|| visible(&command)), ..entry }
@@ -98,8 +98,8 @@ impl<'a> Row<'a> {
 
 impl<'a> Matrices<'a> {
     /// `has_examples` is true if each guarantee that has an example links to its page.
-    pub(crate) fn of(modes: &[&'a ModeRecord], has_examples: bool) -> Matrices<'a> {
-        let entry = if has_examples { Entry::of } else { Entry::with_command };
+    pub(crate) fn new(modes: &[&'a ModeRecord], has_examples: bool) -> Matrices<'a> {
+        let entry = if has_examples { Entry::new } else { Entry::with_command };
 
         let matrix = |system: &String| {
             let modes = || modes.iter().copied().filter(|mode| mode.system == *system);

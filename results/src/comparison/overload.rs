@@ -173,7 +173,7 @@ mod tests {
             mode("deadlines", 495, [96, 95, 1]),
             mode("layered", 420, [88, 100, 12]),
         ];
-        let comparison = Study::of_records(modes);
+        let comparison = Study::from_records(modes);
         let comparison = super::super::Report::new(&comparison, vec![Vec::new(); comparison.modes.len()]);
         let text = comparison.summary();
         assert!(text.lines().all(|line| line.chars().count() <= 100), "{text}");

@@ -45,7 +45,7 @@ fn median(mode: &ModeRecord, name: &str) -> u64 {
 
 /// Shows such a median, in milliseconds if it is a time. The page adds the greatest value of any plan.
 fn cell(mode: &ModeRecord, name: &str) -> Cell {
-    let divisor = if Measure::of_figure(name).unit == Unit::Nanoseconds { 1e6 } else { 1.0 };
+    let divisor = if Measure::from_figure(name).unit == Unit::Nanoseconds { 1e6 } else { 1.0 };
     let [median, most] = [median(mode, name), mode.most.get(name).copied().unwrap_or(0)];
     let shown = |value: u64| Cell::value(Some(value as f64 / divisor));
     Cell { range: if most > median { format!("up to {}", shown(most).text) } else { String::new() }, ..shown(median) }

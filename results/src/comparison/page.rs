@@ -100,7 +100,7 @@ impl Report<'_> {
             overload: self.overload_rows(),
             rollouts: self.rollouts(),
             holding: self.holding(),
-            matrices: Matrices::of(&Vec::from_iter(self.modes.iter().map(|mode| &mode.record)), true),
+            matrices: Matrices::new(&Vec::from_iter(self.modes.iter().map(|mode| &mode.record)), true),
             has_situations: self.modes.iter().any(|mode| !mode.situations.is_empty()),
             operations: grouped(self.modes.iter().map(|mode| mode.operations as u64).sum()),
         };
@@ -119,7 +119,7 @@ impl Report<'_> {
     fn part<'a>(&self, workload: &Workload<'a>, guarantees: &[&str], is_one_of_several: bool) -> Part<'a> {
         let modes = self.chosen_first(&workload.modes);
         let chosen = self.chosen(&workload.modes);
-        let focus = Focus::of(&modes);
+        let focus = Focus::from_modes(&modes);
         let details = |situation: &Situation| Details {
             table: self.details(&modes, situation),
             charts: Strips::during(self, &modes, situation),
@@ -132,12 +132,12 @@ impl Report<'_> {
             sentence: self.trade_off(&workload.modes),
             findings: self.queueing(&chosen).into_iter().chain(self.blocking(&chosen)).collect(),
             has_situations: focus.is_some(),
-            scorecard: Scorecard::of(self, &workload.modes, guarantees),
+            scorecard: Scorecard::new(self, &workload.modes, guarantees),
             charts: Strips::main(self, &modes),
             tables: self.regional_latency(&modes).into_iter().chain(self.own_tables(&modes)).collect(),
             failures: focus.and_then(|focus| self.failures_table(&modes, &focus.failures)),
             details: situations(&modes).into_iter().map(details).collect(),
-            trade_off: TradeOff::of(self, &modes),
+            trade_off: TradeOff::new(self, &modes),
             costs: self.costs(&modes),
         }
     }

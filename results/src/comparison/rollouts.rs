@@ -98,7 +98,7 @@ mod tests {
             ..ModeRecord::default()
         };
         let modes = vec![mode("a", "all-at-once", 90), mode("a", "rolling", 12), mode("b", "canary", 1)];
-        let text = Study::of_records(modes).rollouts().unwrap().text(80);
+        let text = Study::from_records(modes).rollouts().unwrap().text(80);
         let words: Vec<Vec<&str>> = text.lines().map(|line| line.split_whitespace().collect()).collect();
         assert_eq!(words[1], ["a", "all-at-once", "nothing", "90", "4.5", "%", "212", "ms", "good"]);
         assert_eq!(words[3][3..], ["1", "0.1", "%", "212", "ms", "181", "ms"]);

@@ -47,19 +47,19 @@ struct Example {
 
 impl<'a> Scorecard<'a> {
     /// Creates the table of one workload. Its rows say why they lack any of the `guarantees`.
-    pub(crate) fn of(report: &Report<'_>, table: &[&'a MeasuredMode], guarantees: &[&str]) -> Scorecard<'a> {
+    pub(crate) fn new(report: &Report<'_>, table: &[&'a MeasuredMode], guarantees: &[&str]) -> Scorecard<'a> {
         let modes = report.chosen_first(table);
         let strongest = super::sentence::strongest_promise(&modes);
         let row = |mode: &&'a MeasuredMode| Row {
             mode,
             name: report.label(mode),
-            rank: Rank::of(report, mode, table),
+            rank: Rank::new(report, mode, table),
             objections: Objection::all(report, mode, guarantees),
             fatal_failures: report.fatal_failures_of(mode),
-            example: Example::of(mode, strongest),
+            example: Example::new(mode, strongest),
         };
 
-        let focus = Focus::of(&modes);
+        let focus = Focus::from_modes(&modes);
         Scorecard {
             rows: modes.iter().map(row).collect(),
             columns: match &focus {
@@ -106,7 +106,7 @@ impl Row<'_> {
 }
 
 impl Example {
-    fn of(mode: &MeasuredMode, strongest: Option<&str>) -> Option<Example> {
+    fn new(mode: &MeasuredMode, strongest: Option<&str>) -> Option<Example> {
         let broken = mode.guarantees.iter().find(|guarantee| guarantee.claimed && guarantee.broken > 0);
         let example = broken.or_else(|| mode.guarantee(strongest?))?.example.as_ref()?;
         Some(Example { anomaly: anomaly_words(&example.anomaly), run: example.run.clone()? })

@@ -226,7 +226,7 @@ impl Report<'_> {
             sentence.say(format!("{}:", sweep.scope()));
         }
         self.say_who_promises(&mut sentence, guarantee, &strong, modes);
-        if let Some(focus) = Focus::of(modes) {
+        if let Some(focus) = Focus::from_modes(modes) {
             self.say_who_leads(&mut sentence, &focus, &strong);
             self.say_what_others_gain(&mut sentence, &focus, &others, &strong);
         }

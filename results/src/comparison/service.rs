@@ -210,8 +210,9 @@ impl Study {
         let names = |modes: &[&MeasuredMode]| listed(&modes.iter().map(|mode| self.label(mode)).collect::<Vec<_>>());
 
         // Locks are taken before the coordinator dies and released after it returns, so they can outlast the failure.
-        let longest =
-            Figure::of(blocked.iter().filter_map(|mode| Some(mode.coordinator_blocks_ms?.most)).reduce(f64::max));
+        let longest = Figure::from_values(
+            blocked.iter().filter_map(|mode| Some(mode.coordinator_blocks_ms?.most)).reduce(f64::max),
+        );
         let long = format!(
             "for up to {} s when a coordinator is down for {}",
             Cell::seconds(longest).text,

@@ -22,7 +22,7 @@ pub struct Figure {
 
 impl Figure {
     /// Summarises one value for each plan. Returns `None` without values.
-    pub fn of(values: impl IntoIterator<Item = f64>) -> Option<Figure> {
+    pub fn from_values(values: impl IntoIterator<Item = f64>) -> Option<Figure> {
         let values: Vec<f64> = values.into_iter().collect();
         let least = values.iter().copied().reduce(f64::min)?;
         let most = values.iter().copied().reduce(f64::max)?;

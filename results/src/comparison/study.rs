@@ -43,7 +43,7 @@ impl Study {
     }
 
     #[cfg(test)]
-    pub(super) fn of_records(records: Vec<ModeRecord>) -> Study {
+    pub(super) fn from_records(records: Vec<ModeRecord>) -> Study {
         let modes = records.into_iter().map(|record| MeasuredMode { record, ..MeasuredMode::default() }).collect();
         Study { modes, ..Study::default() }
     }

@@ -36,8 +36,8 @@ impl Report<'_> {
     /// Returns the main table of a workload, with its sentence and its footnotes.
     pub(super) fn main_table(&self, workload: &Workload<'_>) -> String {
         let need: Vec<&str> = self.scenario.need.iter().map(String::as_str).collect();
-        let scorecard = Scorecard::of(self, &workload.modes, &need);
-        let conditions = Conditions::of(workload.modes.iter().map(|mode| &mode.record));
+        let scorecard = Scorecard::new(self, &workload.modes, &need);
+        let conditions = Conditions::new(workload.modes.iter().map(|mode| &mode.record));
 
         let trade_off = self.trade_off(&workload.modes).filter(|sentence| sentence.is_relevant(&self.scenario.need));
         let sentence = self
@@ -57,7 +57,8 @@ impl Report<'_> {
     fn further_tables(&self, modes: &[&MeasuredMode]) -> Vec<String> {
         let mut tables = Vec::from_iter(self.regional_latency(modes));
         if self.are_failures_named {
-            tables.extend(Focus::of(modes).and_then(|focus| self.failures_table(modes, &focus.other_failures())));
+            tables
+                .extend(Focus::from_modes(modes).and_then(|focus| self.failures_table(modes, &focus.other_failures())));
         }
 
         let own = self.own_tables(modes).into_iter().chain(self.agreement(modes));
@@ -76,7 +77,7 @@ impl Report<'_> {
             return None;
         }
 
-        let focuses = workloads.iter().filter_map(|workload| Focus::of(&workload.modes));
+        let focuses = workloads.iter().filter_map(|workload| Focus::from_modes(&workload.modes));
         let names = distinct(focuses.flat_map(|focus| focus.other_failures()).map(|failure| failure.short_title()));
         (!names.is_empty()).then(|| format!("Also measured: {}. See the report, or add --verbose", listed(&names)))
     }

@@ -132,7 +132,7 @@ impl Situation {
         let text = match (self.plans_without_writes(), self.write_outage_ms) {
             (Plans::All, _) => end,
             (Plans::Some, Some(outage)) => {
-                format!("{}, or {end}", Cell::seconds(Figure::of([outage.least])).text)
+                format!("{}, or {end}", Cell::seconds(Figure::from_values([outage.least])).text)
             }
             (_, outage) => return Cell::seconds(outage),
         };

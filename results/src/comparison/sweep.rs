@@ -85,12 +85,12 @@ const QUANTITIES: [Quantity; 4] = [
 ];
 
 impl SweptMode {
-    fn of(mode: &MeasuredMode) -> SweptMode {
+    fn new(mode: &MeasuredMode) -> SweptMode {
         let calm = &mode.situations[0];
         let tails = [calm.all.reads.p99_ms, calm.all.writes.p99_ms].into_iter().flatten();
         SweptMode {
             name: mode.name(),
-            latency_ms: Figure::of(calm.mean_latencies_ms.iter().copied()).filter(|_| !mode.is_withheld()),
+            latency_ms: Figure::from_values(calm.mean_latencies_ms.iter().copied()).filter(|_| !mode.is_withheld()),
             p99_ms: tails.max_by(|one, other| one.mean.total_cmp(&other.mean)),
             write_outage_ms: mode.worst(|situation| situation.write_outage_ms),
             has_endless_outage: mode.has_endless_outage(),
@@ -117,7 +117,7 @@ impl Study {
 }
 
 impl SweepPoint {
-    pub fn of(value: String, report: &Report) -> SweepPoint {
+    pub fn new(value: String, report: &Report) -> SweepPoint {
         let modes = report.swept();
         let is_best = |mode: &&&MeasuredMode| report.ahead.get(&mode.name()) == Some(&Lead::Confirmed);
         let is_fastest =
@@ -133,7 +133,7 @@ impl SweepPoint {
                 .find(is_fastest)
                 .filter(|_| !modes.iter().any(|mode| mode.is_withheld()))
                 .map(|mode| mode.name()),
-            modes: modes.iter().map(|mode| SweptMode::of(mode)).collect(),
+            modes: modes.iter().map(|mode| SweptMode::new(mode)).collect(),
         }
     }
 

@@ -142,7 +142,7 @@ impl<'a> Table<'a> {
 
     /// Adds the strongest promise of each mode as the first column, with its condition in the legend.
     pub(crate) fn with_promises(mut self) -> Table<'a> {
-        let conditions = Conditions::of(self.rows.iter().map(|row| &row.mode.record));
+        let conditions = Conditions::new(self.rows.iter().map(|row| &row.mode.record));
         let class = |mode: &MeasuredMode| if mode.failed > 0 { "invalid" } else { "" };
         self.add(NO_TOPIC, "", "promises", &|mode| Cell { class: class(mode), ..Cell::text(conditions.promise(mode)) });
         self.columns.rotate_right(1);

@@ -25,7 +25,7 @@ impl Report<'_> {
             parts.push(self.main_table(workload));
             parts.extend(lines(self.blocking(&modes)));
 
-            let failures = Focus::of(&modes).and_then(|focus| self.failures_table(&modes, &focus.failures));
+            let failures = Focus::from_modes(&modes).and_then(|focus| self.failures_table(&modes, &focus.failures));
             let details = situations(&modes).into_iter().map(|situation| self.details(&modes, situation));
             let tables = failures.into_iter().chain(self.own_tables(&modes)).chain(details).chain([self.costs(&modes)]);
             parts.extend(tables.map(|table| format!("{}\n{}", paragraph(&table.title), table.text(WIDE))));

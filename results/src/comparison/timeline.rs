@@ -57,7 +57,7 @@ pub struct LateRecord {
 
 impl TimelineRecord {
     /// Derives the timeline of a run from its trace. Returns `None` if no node held a role alone.
-    pub fn of(record: &RunRecord, trace: &[TraceLine]) -> Option<TimelineRecord> {
+    pub fn new(record: &RunRecord, trace: &[TraceLine]) -> Option<TimelineRecord> {
         let (from, to) = (record.phases.begun, record.phases.healed);
         let mut held = Vec::new();
         for (node, bands) in bands(record, trace, to) {

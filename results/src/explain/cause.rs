@@ -54,7 +54,12 @@ pub struct Cause {
 
 impl Cause {
     /// Returns `None` for a run that didn't fail, and for a history file, which says nothing about nodes.
-    pub fn of(record: &RunRecord, history: &History, trace: &[TraceLine], trigger: Option<TraceLine>) -> Option<Cause> {
+    pub fn new(
+        record: &RunRecord,
+        history: &History,
+        trace: &[TraceLine],
+        trigger: Option<TraceLine>,
+    ) -> Option<Cause> {
         let anomaly = failing(record).filter(|_| !record.nodes.is_empty())?;
         let wrong = wrong_operation(anomaly, history);
         let is_transaction = wrong.is_some_and(|wrong| wrong.function() == "txn");
@@ -96,7 +101,7 @@ impl Explanation {
     /// The moments of the failure. A run that was stored without them gets those that its `events` show.
     pub(crate) fn outline(&self, record: &RunRecord, events: Option<(&History, &[TraceLine])>) -> Option<Outline> {
         let stored = self.diagram.as_ref().and_then(Diagram::outline).cloned();
-        stored.or_else(|| events.and_then(|(history, trace)| Outline::of_run(record, history, trace, self)))
+        stored.or_else(|| events.and_then(|(history, trace)| Outline::for_run(record, history, trace, self)))
     }
 
     /// Like [`Explanation::why`], without what the moments tell.
@@ -153,7 +158,7 @@ impl Explanation {
 /// Returns the cause of a failed run in a few sentences: what went wrong, and what the trace proves about it. Returns
 /// `None` if the run didn't fail, or if it's a history file, which says nothing about nodes.
 pub fn sentence(record: &RunRecord, history: &History, trace: &[TraceLine]) -> Option<String> {
-    Explanation::of_run(record, history, trace).map(|explanation| explanation.sentence(record))
+    Explanation::for_run(record, history, trace).map(|explanation| explanation.sentence(record))
 }
 
 /// Returns the first anomaly that clients saw: one that breaks a claim, or else a lost write.

@@ -235,15 +235,15 @@ impl Diagram {
 
     /// Selects the rows. The story of a failure without operations is that of `cause.trigger`, or else of all
     /// nodes. Returns `None` if the run did not fail.
-    pub fn of(
+    pub fn new(
         record: &RunRecord,
         history: &History,
         trace: &[TraceLine],
         traffic: &Traffic,
         explanation: &Explanation,
     ) -> Option<Diagram> {
-        let scene = Scene::of(record, history, trace, traffic, explanation)?;
-        let values = Values::of(&scene);
+        let scene = Scene::new(record, history, trace, traffic, explanation)?;
+        let values = Values::new(&scene);
         let items = items::collect(&scene, &values);
         let (steps, positions) = steps::of(&scene, &items);
 
@@ -254,9 +254,9 @@ impl Diagram {
         if traffic.steps.is_empty() {
             topic::mark(&scene, &mut items);
             story = causes::walk(&scene, &items);
-            outline = Some(Outline::of(&scene, &items, &story));
+            outline = Some(Outline::new(&scene, &items, &story));
         } else {
-            outline = Some(Outline::of(&scene, &items, &[]));
+            outline = Some(Outline::new(&scene, &items, &[]));
             exchanges::keep_last_replies(&scene, &mut items);
             story = frame::story(&scene, &items);
         }
@@ -332,8 +332,8 @@ impl Diagram {
 
     /// Draws the most relevant rows, with a legend, and the longer version in a `<details>`.
     pub fn html(&self) -> String {
-        let short = View::of(self, SHORT.max(self.essential.unwrap_or(0)));
-        let long = (self.rows.len() > short.rows.len()).then(|| View::of(self, LONG));
+        let short = View::new(self, SHORT.max(self.essential.unwrap_or(0)));
+        let long = (self.rows.len() > short.rows.len()).then(|| View::new(self, LONG));
         drawing::html(&short, long.as_ref())
     }
 

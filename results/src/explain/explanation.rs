@@ -66,13 +66,13 @@ impl Explanation {
     }
 
     /// Explains a failure from its files alone, for runs that were stored without an explanation.
-    pub fn of_run(record: &RunRecord, history: &History, trace: &[TraceLine]) -> Option<Explanation> {
-        Cause::of(record, history, trace, None).map(Explanation::new)
+    pub fn for_run(record: &RunRecord, history: &History, trace: &[TraceLine]) -> Option<Explanation> {
+        Cause::new(record, history, trace, None).map(Explanation::new)
     }
 
     /// Gives each transaction the short name that the diagram has for it.
     pub fn with_names(mut self, trace: &[TraceLine]) -> Explanation {
-        let names = ShortNames::of(&transactions(trace, Some(&self)));
+        let names = ShortNames::new(&transactions(trace, Some(&self)));
         let differences = self.nearest.iter_mut().flat_map(|nearest| &mut nearest.differences);
         // In the passing run, the same identifier may belong to another operation.
         let sides = if self.transactions.is_empty() { 2 } else { 1 };
@@ -112,7 +112,7 @@ pub struct Original {
 
 impl Original {
     /// Takes the facts from the record of the unreduced run.
-    pub fn of(record: &RunRecord) -> Original {
+    pub fn new(record: &RunRecord) -> Original {
         let broken = record.claims.iter().filter(|claim| claim.verdict == VerdictWord::Invalid);
         Original { harm: harm_in(record), broken: broken.map(|claim| claim.claim.clone()).collect() }
     }

@@ -32,7 +32,7 @@ pub(crate) struct Row {
 }
 
 impl Nearest {
-    pub(crate) fn of(record: &RunRecord, explanation: &Explanation) -> Option<Nearest> {
+    pub(crate) fn new(record: &RunRecord, explanation: &Explanation) -> Option<Nearest> {
         let nearest = explanation.nearest.as_ref().filter(|nearest| !nearest.differences.is_empty())?;
         let is_of_fault = !matches!(nearest.change, Change::Retimed { .. } | Change::WithoutOperation { .. });
         if is_of_fault && explanation.timings.is_some_and(|control| !control.can_show_causes()) {

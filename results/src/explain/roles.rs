@@ -108,7 +108,7 @@ impl fmt::Display for Epoch {
 }
 
 impl Epoch {
-    pub(crate) fn of(line: &TraceLine) -> Option<Epoch> {
+    pub(crate) fn from_line(line: &TraceLine) -> Option<Epoch> {
         let (field, number) = ["term", "epoch"].into_iter().find_map(|field| Some((field, line.number(field)?)))?;
         let own_name = TERM_NAMES.into_iter().find(|name| line.text("term_name") == Some(name));
 
@@ -141,9 +141,9 @@ pub(crate) fn bands<'a>(record: &'a RunRecord, trace: &'a [TraceLine], end: u64)
             ("started", _) => (State::Up, None),
             ("stopped", _) => (State::Down, None),
             ("role", Some(role)) if record.roles.iter().any(|held| held == role) => {
-                (State::Holds(role), Epoch::of(line))
+                (State::Holds(role), Epoch::from_line(line))
             }
-            ("role", Some(role)) => (State::Passes(role), Epoch::of(line)),
+            ("role", Some(role)) => (State::Passes(role), Epoch::from_line(line)),
             ("paused", _) => match bands[row].last() {
                 Some(Band { state: State::Holds(role), epoch, .. }) => (State::HoldsStill(role), *epoch),
                 _ => (State::Still, None),
@@ -230,7 +230,7 @@ pub(crate) fn answers(trace: &[TraceLine]) -> HashMap<u64, Answer<'_>> {
         .filter_map(|line| {
             let operation = line.fields.get("operation")?.as_u64()?;
             let role = line.fields.get("role").and_then(Json::as_str);
-            Some((operation, Answer { node: &line.node, role, epoch: Epoch::of(line) }))
+            Some((operation, Answer { node: &line.node, role, epoch: Epoch::from_line(line) }))
         })
         .collect()
 }

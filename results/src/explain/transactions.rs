@@ -100,7 +100,7 @@ pub(crate) fn transaction_of<'t, 'a>(line: &TraceLine, all: &'t [Transaction<'a>
 pub(crate) struct ShortNames(HashMap<u64, String>);
 
 impl ShortNames {
-    pub(crate) fn of(all: &[Transaction<'_>]) -> ShortNames {
+    pub(crate) fn new(all: &[Transaction<'_>]) -> ShortNames {
         ShortNames(all.iter().map(|transaction| (transaction.id, transaction.name.clone())).collect())
     }
 

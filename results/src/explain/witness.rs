@@ -83,7 +83,7 @@ pub(crate) struct Witness {
 
 impl Witness {
     /// Finds the operations of an anomaly. Returns `None` for an anomaly without operations and time.
-    pub(crate) fn of(
+    pub(crate) fn new(
         anomaly: &AnomalyRecord,
         history: &History,
         answers: &HashMap<u64, Answer<'_>>,

@@ -48,7 +48,7 @@ pub fn text(
 ) -> String {
     let interval = (record.phases.ended / SAMPLES).next_multiple_of(INTERVAL).max(INTERVAL);
     let times: Vec<u64> = (0..=record.phases.ended.div_ceil(interval)).map(|nth| nth * interval).collect();
-    let answered = Answered::of(history, trace, spans);
+    let answered = Answered::new(history, trace, spans);
     let mut out = String::new();
     for family in families(record, history, trace, messages, spans, &answered) {
         family.write(&times, &mut out);
@@ -66,7 +66,7 @@ pub fn snapshot(
     messages: &[MessageLine],
     spans: &[SpanLine],
 ) -> String {
-    let answered = Answered::of(history, trace, spans);
+    let answered = Answered::new(history, trace, spans);
     let mut out = String::new();
     for family in families(record, history, trace, messages, spans, &answered) {
         family.write_last(&mut out);
@@ -99,7 +99,7 @@ struct Answered<'a>(HashMap<u64, &'a str>);
 impl<'a> Answered<'a> {
     /// Believes the clients of a system that report who answered. Otherwise, it was the sender of the last message that
     /// reached them in time.
-    fn of(history: &History, trace: &'a [TraceLine], spans: &'a [SpanLine]) -> Answered<'a> {
+    fn new(history: &History, trace: &'a [TraceLine], spans: &'a [SpanLine]) -> Answered<'a> {
         let completed: HashMap<u64, u64> =
             history.operations().filter_map(|operation| Some((operation.index(), operation.completed_at()?))).collect();
         let mut last: HashMap<u64, (u64, &str)> = HashMap::new();

@@ -52,7 +52,7 @@ impl Witnesses<'_> {
 }
 
 impl<'a> Analysis<'a> {
-    pub(crate) fn of(page: RunPage<'a>, explanation: Option<&'a Explanation>) -> Analysis<'a> {
+    pub(crate) fn new(page: RunPage<'a>, explanation: Option<&'a Explanation>) -> Analysis<'a> {
         let RunPage { record, history, trace, .. } = page;
         let end = end(&page);
         let mut answers: HashMap<_, _> = roles::recorded_answers(history).chain(roles::answers(trace)).collect();
@@ -83,7 +83,7 @@ impl<'a> Analysis<'a> {
             .failing
             .into_iter()
             .chain(others)
-            .filter_map(|anomaly| Some((anomaly, Witness::of(anomaly, history, &self.answers)?)))
+            .filter_map(|anomaly| Some((anomaly, Witness::new(anomaly, history, &self.answers)?)))
             .unzip();
         // Users run a weak mode of a real server in order to see what it allows.
         let shows_allowed = self.failing.is_none() && record.has_programs();

@@ -28,7 +28,7 @@ pub(crate) struct Aside {
 }
 
 impl Aside {
-    pub(crate) fn of(analysis: &Analysis<'_>) -> Aside {
+    pub(crate) fn new(analysis: &Analysis<'_>) -> Aside {
         let RunPage { record, history, trace, plan, .. } = analysis.page;
         let named = analysis.failing.filter(|anomaly| common_name_in(anomaly, history).is_some());
         let name = named.map(|anomaly| Fact::new("anomaly", both_names(anomaly, history)));
@@ -36,7 +36,7 @@ impl Aside {
         let timing = analysis.explanation.and_then(Explanation::steadiness).map(|words| Fact::new("plan", words));
         Aside {
             replay: visible(&record.replay),
-            replays_test: ReplayCommand::of(record).is_test(),
+            replays_test: ReplayCommand::from_record(record).is_test(),
             facts: timing.into_iter().chain(facts).chain(regions(record, plan)).collect(),
             claims: claims(record, analysis.explanation),
             claims_note: claims_note(record, analysis.explanation),
@@ -308,7 +308,7 @@ fn others(analysis: &Analysis<'_>) -> Vec<Other> {
             failing.is_some_and(|first| first.sentence == anomaly.sentence) && !anomaly.operations.is_empty();
         let sentence = match is_repeated {
             true => "in the same operations as the main failure".to_owned(),
-            false => shortened(&ShortNames::of(&analysis.transactions).apply(&anomaly.sentence), 400),
+            false => shortened(&ShortNames::new(&analysis.transactions).apply(&anomaly.sentence), 400),
         };
         let same = others.iter_mut().find(|other| other.sentence == sentence && other.claimed == anomaly.claimed);
         if let Some(same) = same {

@@ -18,7 +18,7 @@ pub(crate) struct Circumstances<'a> {
 }
 
 impl<'a> Circumstances<'a> {
-    pub(crate) fn of(record: &'a RunRecord, witness: &Witness) -> Circumstances<'a> {
+    pub(crate) fn from_record(record: &'a RunRecord, witness: &Witness) -> Circumstances<'a> {
         let began = || record.applied_faults.iter().filter(|fault| fault.began.is_some());
         // Those of a reduced plan belong to the failure even if they had ended.
         if record.is_reduced() {

@@ -41,11 +41,11 @@ impl Drawn {
         }
         let left_out = distinct.len().saturating_sub(DRAWN);
         let drawn =
-            distinct.into_iter().take(DRAWN).map(|(anomaly, witness, nth)| Drawn::of(scene, anomaly, witness, nth));
+            distinct.into_iter().take(DRAWN).map(|(anomaly, witness, nth)| Drawn::new(scene, anomaly, witness, nth));
         (drawn.collect(), left_out)
     }
 
-    fn of(scene: &Scene<'_>, anomaly: &AnomalyRecord, witness: &Witness, nth: usize) -> Drawn {
+    fn new(scene: &Scene<'_>, anomaly: &AnomalyRecord, witness: &Witness, nth: usize) -> Drawn {
         let (picture, edges) = drawing(&Scene { first: false, ..*scene }, anomaly, witness, nth);
         Drawn {
             nth,

@@ -30,7 +30,7 @@ pub(crate) struct EvidenceView {
 }
 
 impl EvidenceView {
-    pub(crate) fn of(record: &RunRecord, history: &History) -> EvidenceView {
+    pub(crate) fn new(record: &RunRecord, history: &History) -> EvidenceView {
         let (pairs, same_object) = overlapping_pairs(history);
         let (reach, never_reached) = reach(record);
         EvidenceView {

@@ -23,7 +23,7 @@ pub(crate) struct FirstScreen {
 
 impl FirstScreen {
     /// Returns `None` if the run didn't fail, and for a history file.
-    pub(crate) fn of(analysis: &Analysis<'_>) -> Option<FirstScreen> {
+    pub(crate) fn from_analysis(analysis: &Analysis<'_>) -> Option<FirstScreen> {
         let explanation = analysis.explanation?;
         let record = analysis.page.record;
         let outline = explanation.outline(record, Some((analysis.page.history, analysis.page.trace)))?;
@@ -43,7 +43,7 @@ impl FirstScreen {
         Some(FirstScreen {
             title: visible(&explanation.cause.title),
             symptom: (!is_repeated).then(|| visible(symptom)),
-            picture: Picture::of(&outline),
+            picture: Picture::new(&outline),
             listings: explanation.listings(),
             remarks: explanation.remarks(record, &outline),
             extent,

@@ -38,7 +38,7 @@ pub(crate) struct Headline {
 }
 
 impl Headline {
-    pub(crate) fn of(analysis: &Analysis<'_>) -> Headline {
+    pub(crate) fn new(analysis: &Analysis<'_>) -> Headline {
         let (record, failing, explanation) = (analysis.page.record, analysis.failing, analysis.explanation);
         let cause = explanation.map(|explanation| &explanation.cause);
         let (word, mut line) = verdict::line(record);
@@ -46,7 +46,7 @@ impl Headline {
         let history = analysis.page.history;
         let is_coded = |anomaly: &&AnomalyRecord| cause.is_none() && anomaly.name.starts_with(char::is_uppercase);
         line.extend(failing.filter(is_coded).map(|anomaly| format!(": {}", both_names(anomaly, history))));
-        let names = ShortNames::of(&analysis.transactions);
+        let names = ShortNames::new(&analysis.transactions);
         let sentence = names.apply(&sentences::sentence(record, failing));
         let is_shortened = cause
             .zip(failing)

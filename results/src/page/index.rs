@@ -108,7 +108,7 @@ pub fn render_campaign(
     gaps: &Gaps,
     guarantees: &Guarantees,
 ) -> String {
-    page(Headline::of(tally, gaps, None), tally, shrunk, earlier, again, guarantees)
+    page(Headline::new(tally, gaps, None), tally, shrunk, earlier, again, guarantees)
 }
 
 /// The page of the shards that could be merged. `missing` says which one could not.
@@ -119,7 +119,7 @@ pub fn render_incomplete(
     missing: &str,
     guarantees: &Guarantees,
 ) -> String {
-    page(Headline::of(tally, &Gaps::default(), Some(missing)), tally, shrunk, &[], again, guarantees)
+    page(Headline::new(tally, &Gaps::default(), Some(missing)), tally, shrunk, &[], again, guarantees)
 }
 
 fn page(
@@ -142,7 +142,7 @@ fn page(
         counts: counts(tally.tested(None), &systems),
         causes: causes::rows(tally, shrunk),
         kept: tally.kept().iter().filter(|kept| kept.finding.is_some()).map(KeptResult::text).collect(),
-        matrices: Matrices::of(&Vec::from_iter(&guarantees.modes), guarantees.has_examples),
+        matrices: Matrices::new(&Vec::from_iter(&guarantees.modes), guarantees.has_examples),
         systems,
         are_runs_unfolded: runs.len() <= UNFOLDED_RUNS,
         runs,

@@ -26,7 +26,7 @@ pub(crate) struct LogSection {
 }
 
 impl LogSection {
-    pub(crate) fn of(trace: &[TraceLine], witness: Option<&Witness>, transactions: &[Transaction<'_>]) -> LogSection {
+    pub(crate) fn new(trace: &[TraceLine], witness: Option<&Witness>, transactions: &[Transaction<'_>]) -> LogSection {
         let (first, mut rows) = around(trace, witness);
         name_transactions(&mut rows, transactions);
 
@@ -36,7 +36,7 @@ impl LogSection {
             left_out: (rows.len() < trace.len()).then(|| format!("lines {from} to {to}")),
             packed: all(trace)
                 .filter(|_| !trace.is_empty())
-                .map(|text| packed(&ShortNames::of(transactions).apply(&text))),
+                .map(|text| packed(&ShortNames::new(transactions).apply(&text))),
             rows,
         }
     }
@@ -57,7 +57,7 @@ pub(crate) struct LogRow {
 }
 
 impl LogRow {
-    pub(crate) fn of(line: &TraceLine, mark: Option<String>) -> LogRow {
+    pub(crate) fn new(line: &TraceLine, mark: Option<String>) -> LogRow {
         LogRow {
             time: text::seconds(line.time),
             node: text::clipped(&line.node, 40),
@@ -70,7 +70,7 @@ impl LogRow {
 
 /// Replaces the identifiers of transactions by their short names, which the headline uses.
 pub(crate) fn name_transactions(rows: &mut [LogRow], transactions: &[Transaction<'_>]) {
-    let names = ShortNames::of(transactions);
+    let names = ShortNames::new(transactions);
     rows.iter_mut().for_each(|row| row.fields = names.apply(&row.fields));
 }
 
@@ -78,7 +78,7 @@ pub(crate) fn name_transactions(rows: &mut [LogRow], transactions: &[Transaction
 /// the first line in the trace.
 fn around(trace: &[TraceLine], witness: Option<&Witness>) -> (usize, Vec<LogRow>) {
     let Some(witness) = witness else {
-        return (0, trace.iter().take(LINES).map(|line| LogRow::of(line, None)).collect());
+        return (0, trace.iter().take(LINES).map(|line| LogRow::new(line, None)).collect());
     };
     let begins = trace.partition_point(|line| line.time < witness.from);
     let ends = trace.partition_point(|line| line.time <= witness.to).max(begins);
@@ -93,7 +93,7 @@ fn around(trace: &[TraceLine], witness: Option<&Witness>) -> (usize, Vec<LogRow>
         Some(operation) => letters.get(&operation).map(|&letter| letter.to_owned()),
         None => (witness.proofs.is_empty() && witness.at == Some(line.time)).then(|| "!".to_owned()),
     };
-    (first, trace.iter().skip(first).take(LINES).map(|line| LogRow::of(line, mark(line))).collect())
+    (first, trace.iter().skip(first).take(LINES).map(|line| LogRow::new(line, mark(line))).collect())
 }
 
 /// The maximum number of trace lines embedded for the search.
@@ -106,7 +106,7 @@ fn all(trace: &[TraceLine]) -> Option<String> {
     }
     let mut text = String::new();
     for line in trace {
-        let LogRow { time, node, event, fields, .. } = LogRow::of(line, None);
+        let LogRow { time, node, event, fields, .. } = LogRow::new(line, None);
         let _ = writeln!(text, "{time}\t{node}\t{event}\t{fields}");
     }
     Some(text)
@@ -116,5 +116,5 @@ fn all(trace: &[TraceLine]) -> Option<String> {
 pub(crate) fn between(trace: &[TraceLine], after: u64, to: u64, count: usize) -> Vec<LogRow> {
     let first = trace.partition_point(|line| line.time <= after);
     let last = trace.partition_point(|line| line.time <= to);
-    trace[first.max(last.saturating_sub(count))..last].iter().map(|line| LogRow::of(line, None)).collect()
+    trace[first.max(last.saturating_sub(count))..last].iter().map(|line| LogRow::new(line, None)).collect()
 }

@@ -27,14 +27,14 @@ pub(crate) struct NextSteps {
 
 impl NextSteps {
     /// Returns `None` for a history file, which has no nodes to examine. `witness` is that of the failure.
-    pub(crate) fn of(analysis: &Analysis<'_>, witness: &Witness) -> Option<NextSteps> {
+    pub(crate) fn new(analysis: &Analysis<'_>, witness: &Witness) -> Option<NextSteps> {
         let (record, cause) = (analysis.page.record, &analysis.explanation?.cause);
         let (from, to) = witness.mistake();
         let from = analysis.needed_faults().into_iter().fold(from, u64::min);
         // Every system reports these events, and from many places.
         let is_specific = |event: &&TraceLine| !["role", "started", "stopped", LEMMA_BROKEN].contains(&&*event.event);
 
-        let replay = ReplayCommand::of(record);
+        let replay = ReplayCommand::from_record(record);
         Some(NextSteps {
             during: format!("{}..{}", seconds(from), seconds(to)),
             search: search(record, &replay),
@@ -64,7 +64,7 @@ pub(crate) fn replay_note(record: &RunRecord) -> &'static str {
 /// The command that stops a replay of simulated programs, without its step.
 pub(crate) fn stop(record: &RunRecord) -> Option<String> {
     record.environment()?;
-    ReplayCommand::of(record).stop().as_deref().map(visible)
+    ReplayCommand::from_record(record).stop().as_deref().map(visible)
 }
 
 fn search(record: &RunRecord, replay: &ReplayCommand) -> Option<String> {

@@ -91,7 +91,7 @@ fn witness_chart(scene: &Scene<'_>, witness: &Witness, zones: &[ZoneRecord], edg
     let span = (ends - begins).max(4_000_000) as f64;
     let from = (begins as f64 - span * 0.06).max(0.0);
     let axis = Axis { right: width - 1.0, ..Axis::new(from, ends as f64 + span * 0.06) };
-    let mut canvas = Canvas::begin(axis, scene, &Circumstances::of(record, witness).faults);
+    let mut canvas = Canvas::begin(axis, scene, &Circumstances::from_record(record, witness).faults);
     canvas.cited(scene);
     canvas.zones(zones, &witness.long_values, end);
     let proofs = &witness.proofs[..witness.proofs.len().min(OPERATIONS)];

@@ -26,7 +26,7 @@ pub(crate) struct PlanSection {
 }
 
 impl PlanSection {
-    pub(crate) fn of(record: &RunRecord, plan: &Json) -> PlanSection {
+    pub(crate) fn new(record: &RunRecord, plan: &Json) -> PlanSection {
         let (text, left_out) = shown(plan);
         PlanSection {
             faults: record.applied_faults.iter().map(FaultRow::from).collect(),

@@ -47,7 +47,7 @@ pub(crate) struct OrderRow {
 impl AnomalyProof {
     /// Shows the whole run if there is no anomaly to prove. `is_untimed` is true if the
     /// times are not those of the history.
-    pub(crate) fn of(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, is_untimed: bool) -> AnomalyProof {
+    pub(crate) fn new(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, is_untimed: bool) -> AnomalyProof {
         let witness = witnesses.main();
         let notes = notes(analysis, witness, is_untimed);
         match (witnesses.anomalies.first(), witness) {
@@ -89,7 +89,7 @@ fn prove(analysis: &Analysis<'_>, anomaly: &AnomalyRecord, witness: &Witness) ->
     let record = analysis.page.record;
     let moment = witness.at.filter(|_| witness.proofs.is_empty());
     let (picture, edges) = picture_of(analysis, anomaly, witness);
-    let circumstances = Circumstances::of(record, witness);
+    let circumstances = Circumstances::from_record(record, witness);
     let row = |fault| if record.nodes.is_empty() { FaultRow::recorded(fault) } else { FaultRow::from(fault) };
     let during = || circumstances.faults.iter().copied().map(row).collect();
     AnomalyProof {

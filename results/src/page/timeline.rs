@@ -154,7 +154,7 @@ impl TimelineSection {
             operations: history.len(),
             has_witness: witnesses.all.iter().any(|witness| !witness.proofs.is_empty()),
             values_missing: if source.is_log() { None } else { states::missing(history, &states) },
-            totals: Totals::of(analysis),
+            totals: Totals::from_analysis(analysis),
             faults: record.applied_faults.iter().filter(|_| record.nodes.is_empty()).map(FaultRow::recorded).collect(),
             payload: payload(analysis, witnesses, &states),
         }
@@ -193,7 +193,7 @@ fn payload(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, states: &[KeyStat
     let payload = Payload {
         unit,
         end: ticks(analysis.end),
-        operations: Columns::of(history, &analysis.answers, unit, &mut strings),
+        operations: Columns::new(history, &analysis.answers, unit, &mut strings),
         names: named.map(|process| (*process, client_words(history, *process))).collect(),
         short_names: client_labels(history, LANE).into_iter().collect(),
         lanes,
@@ -212,7 +212,7 @@ fn payload(analysis: &Analysis<'_>, witnesses: &Witnesses<'_>, states: &[KeyStat
 }
 
 impl Columns {
-    fn of(history: &History, answers: &HashMap<u64, Answer<'_>>, unit: u64, strings: &mut Strings<'_>) -> Columns {
+    fn new(history: &History, answers: &HashMap<u64, Answer<'_>>, unit: u64, strings: &mut Strings<'_>) -> Columns {
         let mut columns = Columns::default();
         let mut back = Back::default();
         let (mut last_index, mut last_start) = (0, 0);

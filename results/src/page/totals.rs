@@ -19,7 +19,7 @@ pub(crate) struct Totals {
 
 impl Totals {
     /// Returns `None` unless the history is that of a bank, and a read succeeded.
-    pub(crate) fn of(analysis: &Analysis<'_>) -> Option<Totals> {
+    pub(crate) fn from_analysis(analysis: &Analysis<'_>) -> Option<Totals> {
         let (record, history) = (analysis.page.record, analysis.page.history);
         if record.workload != "bank" {
             return None;

@@ -30,7 +30,7 @@ pub(crate) struct ForkRow {
 }
 
 impl Turning {
-    pub(crate) fn of(turning: &TurningPoint, trace: &[TraceLine], transactions: &[Transaction<'_>]) -> Turning {
+    pub(crate) fn new(turning: &TurningPoint, trace: &[TraceLine], transactions: &[Transaction<'_>]) -> Turning {
         let TurningPoint { futures, moments } = turning;
         let row = |fork: &crate::record::Fork| ForkRow {
             at: seconds(fork.at),
@@ -78,7 +78,7 @@ mod tests {
     fn without_a_turn_the_sentence_gives_the_figures() {
         let sentence = |failed: &[usize]| {
             let moments = failed.iter().map(|&failed| Fork { at: 0, failed }).collect();
-            Turning::of(&TurningPoint { futures: 12, moments }, &[], &[]).sentence
+            Turning::new(&TurningPoint { futures: 12, moments }, &[], &[]).sentence
         };
         assert!(sentence(&[0, 0, 0]).contains("12 runs had different timing, and none of them failed"));
         assert!(sentence(&[12, 12]).contains("all of them failed"));

@@ -64,7 +64,7 @@ pub fn finding(
     if let Some(difference) = record.difference() {
         lines.extend(labelled("Differs", &format!("This run does not repeat: {difference}"), 3));
     }
-    lines.push(format!("{DIM}Replay{DIM:#}  {}", visible(&ReplayCommand::of(record).line(program))));
+    lines.push(format!("{DIM}Replay{DIM:#}  {}", visible(&ReplayCommand::from_record(record).line(program))));
     lines.extend(record.keep_command(program).map(|keep| format!("{DIM}Keep{DIM:#}    {}", visible(&keep))));
     lines.join("\n")
 }
@@ -75,7 +75,7 @@ pub(super) fn derived_explanation(
     anomaly: &AnomalyRecord,
     events: Option<(&History, &[TraceLine])>,
 ) -> Explanation {
-    let derived = events.and_then(|(history, trace)| Explanation::of_run(record, history, trace));
+    let derived = events.and_then(|(history, trace)| Explanation::for_run(record, history, trace));
     let stored =
         || Cause { symptom: anomaly.sentence.clone(), facts: Vec::from_iter(record.cause.clone()), ..Cause::default() };
     derived.unwrap_or_else(|| Explanation::new(stored()))

@@ -107,7 +107,7 @@ fn answering_node(operation: Operation<'_>, answered: Option<&TraceLine>) -> Opt
     let Some(line) = answered else { return operation.node().map(|node| format!("  by {}", clipped(node, 40))) };
 
     let role = line.fields.get("role").map(|role| format!(", {}", role.to_string().trim_matches('"')));
-    let epoch = Epoch::of(line).map(|epoch| format!(" in {epoch}"));
+    let epoch = Epoch::from_line(line).map(|epoch| format!(" in {epoch}"));
     Some(format!("  by {}{}{}", line.node, role.unwrap_or_default(), epoch.unwrap_or_default()))
 }
 

@@ -83,7 +83,7 @@ fn a_write_is_called_lost_only_if_the_final_reads_lack_it() {
         let stale = AnomalyRecord { claimed: false, at: Some(record.phases.healed), ..record.anomalies[0].clone() };
         let loss = AnomalyRecord { breaks: "writes-kept".to_owned(), operations: vec![lost, 99], ..stale.clone() };
         record.anomalies.extend([loss, AnomalyRecord { name: last_name.to_owned(), ..stale }]);
-        Explanation::of_run(&record, &history, &[]).unwrap().cause.title
+        Explanation::for_run(&record, &history, &[]).unwrap().cause.title
     };
     assert_eq!(title(0, "stale-read"), "Lost write");
     assert_eq!(title(50, "stale-read"), "Stale read");
@@ -127,7 +127,7 @@ fn a_reduced_run_reports_the_harm_of_the_original_one() {
     let mut reduced = original.clone();
     reduced.anomalies[0].operations.clear();
     reduced.fingerprint = vec!["linearizable".to_owned()];
-    let explanation = Explanation { original: Some(Original::of(&original)), ..Explanation::default() };
+    let explanation = Explanation { original: Some(Original::new(&original)), ..Explanation::default() };
     let text = terminal::failure(&reduced, None, Some(&explanation), terminal::Depth::Moments, "shakedown");
     assert!(text.contains("Harm: in the original run, it read 3") && !text.contains("held"), "{text}");
 }

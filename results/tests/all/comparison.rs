@@ -26,8 +26,8 @@ fn guarantee(name: &str, claimed: bool, broken: usize) -> GuaranteeRecord {
 fn mode(name: &str, latencies: &[f64], writes: &[f64]) -> MeasuredMode {
     let service = |shares: &[f64]| Service {
         requests: 1_000,
-        availability: Figure::of(shares.iter().copied()),
-        p50_ms: Figure::of(latencies.iter().copied()),
+        availability: Figure::from_values(shares.iter().copied()),
+        p50_ms: Figure::from_values(latencies.iter().copied()),
         p99_ms: None,
     };
     let situation = |name: &str, writes: &[f64]| {
@@ -197,13 +197,13 @@ fn a_withheld_figure_prevents_a_winner() {
 
 #[test]
 fn a_faster_mode_that_blocks_or_loses_writes_comes_later_and_does_not_win() {
-    let blocking = |mode, time| MeasuredMode { coordinator_blocks_ms: Figure::of([time]), ..mode };
+    let blocking = |mode, time| MeasuredMode { coordinator_blocks_ms: Figure::from_values([time]), ..mode };
     let text = ranked(vec![blocking(mode("a", &[5.0], &[0.5]), 1_990.0), blocking(mode("b", &[6.0], &[1.0]), 300.0)]);
     let verdict = "No clear winner: b does not block, and answers more writes in node; a is faster in every plan";
     assert_in_order(&text, &[verdict, "b linearizable 6", "a linearizable 5"]);
     let losing = |name, latency, lost| {
         let mut mode = mode(name, &[latency], &[1.0]);
-        mode.situations[1].lost_writes = Figure::of([0.0, lost]);
+        mode.situations[1].lost_writes = Figure::from_values([0.0, lost]);
         mode
     };
     let text = ranked(vec![losing("a", 5.0, 1.0), losing("b", 6.0, 0.0)]);
@@ -216,7 +216,7 @@ fn a_faster_mode_that_blocks_or_loses_writes_comes_later_and_does_not_win() {
 
 #[test]
 fn the_sentence_on_blocking_names_the_modes_that_it_covers_and_the_measured_time() {
-    let blocking = |mode| MeasuredMode { coordinator_blocks_ms: Figure::of([2_100.0, 2_300.0]), ..mode };
+    let blocking = |mode| MeasuredMode { coordinator_blocks_ms: Figure::from_values([2_100.0, 2_300.0]), ..mode };
     let beside = |other| words(&study(&["linearizable"], vec![blocking(mode("a", &[5.0], &[1.0])), other]));
 
     let expected = ["No mode that qualifies avoids blocking", "for up to 2.3 s when a coordinator is down for 2 s"];
@@ -372,7 +372,7 @@ fn a_withheld_figure_is_a_dash_with_an_explanation() {
 fn the_terminal_has_each_of_many_modes_and_names_those_that_avoid_blocking() {
     let blocked = |nth: usize| {
         let mut mode = mode(&format!("mode-{nth}"), &[5.0], &[1.0]);
-        mode.coordinator_blocks_ms = Figure::of(if nth == 30 { [10.0, 300.0] } else { [10.0, 1_990.0] });
+        mode.coordinator_blocks_ms = Figure::from_values(if nth == 30 { [10.0, 300.0] } else { [10.0, 1_990.0] });
         mode
     };
     let study = study(&[], (0..46).map(blocked).collect());
@@ -460,7 +460,7 @@ fn a_timeline_shows_overlapping_holders_and_the_late_write_of_the_former_one() {
         phases: Phases { begun: 0, healed: 100_000_000, recovered: None, ended: 100_000_000 },
         ..fixtures::record()
     };
-    let timeline = TimelineRecord::of(&record, &trace).unwrap();
+    let timeline = TimelineRecord::new(&record, &trace).unwrap();
     let held: Vec<(&str, Option<u64>, f64, f64, bool)> =
         timeline.held.iter().map(|held| (&*held.node, held.term, held.from_ms, held.to_ms, held.paused)).collect();
     let expected = [
@@ -472,5 +472,5 @@ fn a_timeline_shows_overlapping_holders_and_the_late_write_of_the_former_one() {
     assert_eq!(held, expected);
     let late = |at_ms, refused| LateRecord { node: "n1".to_owned(), at_ms, refused };
     assert_eq!(timeline.late, [late(71.0, false), late(72.0, true)]);
-    assert_eq!(TimelineRecord::of(&record, &[]), None);
+    assert_eq!(TimelineRecord::new(&record, &[]), None);
 }

@@ -41,7 +41,7 @@ pub fn panic() -> Fixture {
 
 pub fn diagram(fixture: &Fixture, traffic: &Traffic) -> Diagram {
     let cause = Cause { trigger: Some(line(2_107, "n2", "stopped", json!({}))), ..Cause::default() };
-    Diagram::of(&fixture.record, &fixture.history, &fixture.trace, traffic, &Explanation::new(cause)).unwrap()
+    Diagram::new(&fixture.record, &fixture.history, &fixture.trace, traffic, &Explanation::new(cause)).unwrap()
 }
 
 /// Returns the lines with single spaces.
@@ -52,7 +52,7 @@ fn lines(diagram: &Diagram) -> Vec<String> {
 #[test]
 fn a_passing_run_has_no_diagram() {
     let Fixture { record, history, trace, .. } = fixtures::valid();
-    assert_eq!(Diagram::of(&record, &history, &trace, &Traffic::default(), &Explanation::default()), None);
+    assert_eq!(Diagram::new(&record, &history, &trace, &Traffic::default(), &Explanation::default()), None);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use crate::fixtures::{self, Fixture, line};
 
 fn finding(fixture: &Fixture, diagram: Option<Diagram>, depth: Depth) -> String {
     let Fixture { record, history, trace, .. } = fixture;
-    let explanation = Explanation { diagram, ..Explanation::of_run(record, history, trace).unwrap() };
+    let explanation = Explanation { diagram, ..Explanation::for_run(record, history, trace).unwrap() };
     let text = terminal::finding(record, Some((history, trace)), Some(&explanation), depth, "shakedown");
     anstream::adapter::strip_str(&text).to_string()
 }
@@ -151,7 +151,7 @@ fn edited_moments_stay_text() {
 
         let Fixture { record, history, trace, .. } = &fixture;
         let diagram = serde_json::from_value(edited).unwrap();
-        let explanation = Explanation { diagram, ..Explanation::of_run(record, history, trace).unwrap() };
+        let explanation = Explanation { diagram, ..Explanation::for_run(record, history, trace).unwrap() };
         let text = terminal::finding(record, None, Some(&explanation), Depth::Moments, "shakedown");
         assert!(!text.contains("\u{1b}[2J"), "{text}");
     }

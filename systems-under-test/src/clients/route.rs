@@ -22,7 +22,7 @@ impl Route {
     }
 
     /// The route of a client that every node can serve.
-    pub fn of(client: &Client) -> Route {
+    pub fn from_client(client: &Client) -> Route {
         let mut nodes: Vec<NodeId> = client.route().unwrap_or_default().iter().map(|node| *node as NodeId).collect();
         if let [_, others @ ..] = &mut nodes[..]
             && Retries::current(client.terms()).shuffles_nodes()

@@ -31,7 +31,7 @@ impl<T: Hash + Serialize> Shown for T {
     }
 
     fn tree(&self) -> Tree {
-        Tree::of(self)
+        Tree::new(self)
     }
 }
 

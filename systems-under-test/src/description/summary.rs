@@ -74,7 +74,7 @@ pub(crate) fn of_datagram<P: Serialize + DeserializeOwned>(
     nodes: &[String],
 ) -> WholeMessage {
     match packet::decode::<P>(datagram) {
-        Some(packet) => summarise(&Tree::of(&packet), names, nodes),
+        Some(packet) => summarise(&Tree::new(&packet), names, nodes),
         None => WholeMessage {
             summary: MessageSummary::new("malformed", format!("{} bytes", datagram.len())),
             content: String::new(),

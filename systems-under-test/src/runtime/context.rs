@@ -24,7 +24,7 @@ pub(crate) struct Host {
 }
 
 impl Host {
-    pub(crate) fn of(node: &Node, port: u16) -> Host {
+    pub(crate) fn new(node: &Node, port: u16) -> Host {
         Host {
             me: node.number() as NodeId,
             cluster: Arc::clone(&node.cluster),

@@ -37,7 +37,7 @@ thread_local! {
 #[inline(always)]
 pub(crate) fn send<T: Serialize>(message: T) -> T {
     if steps::are_recorded() {
-        add(Decision::Send(Pattern::Content(Tree::of(&message))));
+        add(Decision::Send(Pattern::Content(Tree::new(&message))));
     }
     message
 }
@@ -47,7 +47,7 @@ pub(crate) fn send<T: Serialize>(message: T) -> T {
 #[inline(always)]
 pub(crate) fn write<T: Serialize>(record: T) -> T {
     if steps::are_recorded() {
-        add(Decision::Write(Pattern::Content(Tree::of(&record))));
+        add(Decision::Write(Pattern::Content(Tree::new(&record))));
     }
     record
 }
@@ -74,7 +74,7 @@ pub(crate) fn write_kind(kind: &'static str) {
 #[inline]
 pub(crate) fn forward(message: &impl Serialize) {
     if steps::are_recorded() {
-        add(Decision::Forward(Pattern::Content(Tree::of(message))));
+        add(Decision::Forward(Pattern::Content(Tree::new(message))));
     }
 }
 
@@ -82,7 +82,7 @@ pub(crate) fn forward(message: &impl Serialize) {
 #[inline]
 pub(crate) fn withdraw(message: &impl Serialize) {
     if steps::are_recorded() {
-        add(Decision::Withdraw(Pattern::Content(Tree::of(message))));
+        add(Decision::Withdraw(Pattern::Content(Tree::new(message))));
     }
 }
 

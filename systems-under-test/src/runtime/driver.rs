@@ -34,7 +34,7 @@ pub(crate) async fn run<P: Protocol>(
     Recovered { mut storage, found }: Recovered<P::Storage>,
     config: P::Config,
 ) -> Result<(), Failure> {
-    let host = Host::of(&node, transport.socket().address().port);
+    let host = Host::new(&node, transport.socket().address().port);
     let time = time_on(&node.clock);
     let mut effects = Vec::new();
     let mut recorder = Recorder::start(&host, storage.journal().durable());
@@ -91,7 +91,7 @@ fn send<P: Serialize + DeserializeOwned>(
     packet: &P,
 ) {
     if let Some(recorder) = recorder {
-        recorder.send(to, &Tree::of(packet));
+        recorder.send(to, &Tree::new(packet));
     }
     transport.send(to, packet);
 }
@@ -175,7 +175,7 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
         self.record_sync();
         while let Some((from, packet)) = self.transport.try_receive() {
             if let Some(recorder) = &mut self.recorder {
-                recorder.receive(&self.host, &from, &Tree::of(&packet));
+                recorder.receive(&self.host, &from, &Tree::new(&packet));
             }
             self.judge.receive(&self.protocol, &from, &packet, &self.host, self.time.now);
             self.step(|protocol, cx| protocol.handle(from, packet, cx));
@@ -258,7 +258,7 @@ impl<P: Protocol, T: Transport<P::Packet>> Driver<P, T> {
             {
                 self.records
                     .iter()
-                    .for_each(|record| recorder.write(&Tree::of(record), self.storage.journal().written()));
+                    .for_each(|record| recorder.write(&Tree::new(record), self.storage.journal().written()));
             }
             self.since_checkpoint += self.records.len();
             // Even a failed write may leave some of its records.

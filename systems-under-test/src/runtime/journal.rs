@@ -102,7 +102,7 @@ struct FileNames {
 }
 
 impl FileNames {
-    fn of(segment: u32) -> FileNames {
+    fn new(segment: u32) -> FileNames {
         FileNames { segment: segment_name(segment), notes: note_name(segment) }
     }
 }
@@ -156,7 +156,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
         }
         // A recorded synced length without its segment: the disk has lost the segment.
         let last = journal.current();
-        journal.names = FileNames::of(last);
+        journal.names = FileNames::new(last);
         if let Some(missing) = numbers(&disk, "ok-").into_iter().filter(|segment| *segment > last).min() {
             return Err(Corruption::Hole { file: segment_name(missing), at: 0 });
         }
@@ -276,7 +276,7 @@ impl<R: Serialize + DeserializeOwned> Journal<R> {
     pub(crate) async fn roll(&mut self, first: &[R]) -> io::Result<u32> {
         self.sync().await?;
         self.segments.push(self.current() + 1);
-        self.names = FileNames::of(self.current());
+        self.names = FileNames::new(self.current());
         self.disk.append(&self.names.segment, &header::of(first.len()))?;
         self.length = header::LENGTH as u64;
         self.written += 1;

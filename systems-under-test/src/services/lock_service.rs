@@ -201,7 +201,7 @@ impl System for LockService {
     descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
-        Design::of(Mechanism::Lock { server: LOCK_SERVER, resource: "resource" })
+        Design::new(Mechanism::Lock { server: LOCK_SERVER, resource: "resource" })
             .with_constants(crate::description::constants::LOCK_SERVICE)
             .with_switches(&[Switch::LargeTables])
     }

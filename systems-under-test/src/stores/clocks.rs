@@ -127,7 +127,7 @@ impl System for Clocks {
     descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
-        Design::of(Mechanism::Timestamps)
+        Design::new(Mechanism::Timestamps)
             .with_constants(crate::description::constants::CLOCKS)
             .with_switches(&[Switch::GroupCommit])
     }

@@ -155,7 +155,7 @@ impl System for MultiPrimary {
     descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
-        let design = Design::of(Mechanism::ConflictResolution)
+        let design = Design::new(Mechanism::ConflictResolution)
             .with_constants(crate::description::constants::MULTI_PRIMARY)
             .with_fixed_clients(self.policy == Policy::Causal)
             .with_switches(&[Switch::GroupCommit, Switch::WideWindows, Switch::LargeTables]);

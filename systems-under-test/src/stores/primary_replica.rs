@@ -187,7 +187,7 @@ impl System for PrimaryReplica {
 
     fn compared_as(&self) -> Design {
         let waits_for_majority = self.policy.copies == policy::Copies::Majority;
-        Design::of(Mechanism::Failover { lost_writes: "writes-lost", waits_for_majority })
+        Design::new(Mechanism::Failover { lost_writes: "writes-lost", waits_for_majority })
             .detecting_after(witness::LEASE)
             .with_constants(crate::description::constants::PRIMARY_REPLICA)
             .with_switches(&[

@@ -340,7 +340,7 @@ impl System for QuorumCache {
     descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
-        Design::of(Mechanism::Quorums { write: self.settings.writes.into() })
+        Design::new(Mechanism::Quorums { write: self.settings.writes.into() })
             .with_constants(crate::description::constants::QUORUM_CACHE)
             .with_paths(paths::of(self))
             .with_switches(&[Switch::GroupCommit, Switch::LargeTables, Switch::FullReads, Switch::Zones])

@@ -119,7 +119,7 @@ impl System for Sagas {
     descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
-        Design::of(Mechanism::Compensation).with_constants(crate::description::constants::SAGA).with_switches(&[
+        Design::new(Mechanism::Compensation).with_constants(crate::description::constants::SAGA).with_switches(&[
             Switch::GroupCommit,
             Switch::LargeTables,
             Switch::ReliableCompensations,

@@ -120,7 +120,7 @@ impl System for TwoPhaseCommit {
     descriptions!(glossary::glossary, Packet, message::FIELD_NAMES);
 
     fn compared_as(&self) -> Design {
-        let design = Design::of(Mechanism::AtomicCommit { all_voted: "all-voted", blocked: "blocked-longest-ns" })
+        let design = Design::new(Mechanism::AtomicCommit { all_voted: "all-voted", blocked: "blocked-longest-ns" })
             .with_constants(crate::description::constants::TWO_PHASE_COMMIT)
             .with_paths(paths::of(self.settings))
             .with_switches(&[Switch::GroupCommit, Switch::WideWindows, Switch::LargeTables]);

@@ -72,7 +72,7 @@ pub struct Calls<'a, O, R> {
 
 impl<'a, O, R> Calls<'a, O, R> {
     /// Returns `None` if the log is not that of the history.
-    pub(super) fn of(history: &History, log: &'a Log<O, R>) -> Option<Self> {
+    pub(super) fn new(history: &History, log: &'a Log<O, R>) -> Option<Self> {
         let call = |recorded: Operation<'_>| {
             let (operation, outcome) = log.calls.get(&recorded.index())?;
             Some(Call {

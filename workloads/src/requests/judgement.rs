@@ -22,7 +22,7 @@ pub(super) struct Load {
 }
 
 impl Load {
-    pub(crate) fn of(history: &History) -> Load {
+    pub(crate) fn new(history: &History) -> Load {
         let is_end = |function: &str| function == "heal" || read_rounds::is_note(function);
         let notes = history.nemesis();
         let until = notes.iter().find(|note| is_end(&note.function)).map_or(u32::MAX, |note| note.position);
@@ -75,12 +75,12 @@ fn trigger(history: &History, until: u32) -> Option<Trigger> {
     let times = |prefix: &'static str| {
         notes().filter(move |note| note.function.starts_with(prefix)).filter_map(|note| note.time)
     };
-    Trigger::of_faults(times("start-"), times("stop-"))
+    Trigger::for_faults(times("start-"), times("stop-"))
 }
 
 /// Checks that goodput returns to normal within some time after the last fault.
 pub(super) fn judge_recovery(history: &History, within: Duration) -> Judgement {
-    let load = Load::of(history);
+    let load = Load::new(history);
     let Some(trigger) = load.trigger else {
         let reason = "no fault occurred, so there was nothing to recover from".to_owned();
         let verdict = Verdict::Unknown(Undecided { reason: reason.clone() });
@@ -102,7 +102,7 @@ pub(super) fn judge_recovery(history: &History, within: Duration) -> Judgement {
 
 /// Checks that requests of one class are not affected by an overload of another.
 pub(super) fn judge_isolation(history: &History, within: Duration) -> Judgement {
-    let load = Load::of(history);
+    let load = Load::new(history);
     let options = IsolationOptions::outside(load.trigger, within);
     load.with_operation_ids(isolated(&load.attempts, &options))
 }

@@ -29,7 +29,7 @@ pub(crate) enum ParsedEvent {
 
 impl CollectedEvents {
     /// Collects the events of an existing history with these indices.
-    pub(crate) fn of(history: &History, indices: &[u64], names_process: bool, place: Place) -> CollectedEvents {
+    pub(crate) fn new(history: &History, indices: &[u64], names_process: bool, place: Place) -> CollectedEvents {
         let mut events: Vec<CollectedEvent> = Vec::with_capacity(indices.len());
         let index = |position: u32| indices[position as usize];
         let mut errors = history.errors().to_vec();

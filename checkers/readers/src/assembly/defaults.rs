@@ -46,7 +46,7 @@ pub(super) fn of_omitted_parts(history: History, account: &mut Account, renaming
         None => {
             let questions = omitted
                 .iter()
-                .map(|zero| OpenQuestion::of_omitted_part(&zero.function, zero.detail.name(), &zero.value));
+                .map(|zero| OpenQuestion::for_omitted_part(&zero.function, zero.detail.name(), &zero.value));
             questions.for_each(|question| account.survey.ask(0, question));
         }
     }
@@ -88,7 +88,7 @@ pub(super) fn of_deletes(history: History, account: &mut Account, renaming: &Ren
     if new.is_none() {
         let finding =
             format!("the success of a {function} was taken to say that its key existed, because others found none");
-        account.survey.ask(0, OpenQuestion::of_result(finding, &function, EXISTED.name(), &[IGNORED]));
+        account.survey.ask(0, OpenQuestion::for_result(finding, &function, EXISTED.name(), &[IGNORED]));
     }
     let default = Omitted { function, detail: EXISTED, value: Value::Bool(true) };
     account.inferred.defaults.push(default.clone());
@@ -100,7 +100,7 @@ fn is_answered_write(operation: &Operation<'_>) -> bool {
 }
 
 fn answer_of(operation: Operation<'_>) -> Parts {
-    Parts::of(operation.history(), operation.result_id()).unwrap_or_default()
+    Parts::new(operation.history(), operation.result_id()).unwrap_or_default()
 }
 
 /// The zero of each part that some answer has. The completion of an event may lack any but `applied`.
@@ -182,12 +182,12 @@ fn is_recorded(detail: Detail, operation: Operation<'_>, mapping: &Mapping, acco
 
 /// The result of a write. The completion of an event may have it in the place of the argument.
 fn recorded_result(operation: Operation<'_>, account: &Account) -> Option<Value> {
-    if let Some(parts) = Parts::of(operation.history(), operation.result_id()) {
+    if let Some(parts) = Parts::new(operation.history(), operation.result_id()) {
         return parts.get(RESULT.name()).cloned();
     }
 
     let result = operation.result();
-    let asked = Parts::of(operation.history(), operation.argument_id()).unwrap_or_default();
+    let asked = Parts::new(operation.history(), operation.argument_id()).unwrap_or_default();
     let is_echo = account.draft.has_whole_operations || result == asked.get("value").unwrap_or(operation.argument());
     (!is_echo && *result != Value::Nil).then(|| result.clone())
 }

@@ -43,7 +43,7 @@ impl Assembly {
         }
         if let Order::Increasing(indices) = &self.order {
             let names_process = self.events_name_process.unwrap_or(true);
-            self.order = Order::Collected(CollectedEvents::of(history.so_far(), indices, names_process, place()));
+            self.order = Order::Collected(CollectedEvents::new(history.so_far(), indices, names_process, place()));
             self.history = std::mem::take(&mut self.history).without_events();
         }
         let Order::Collected(collected) = &mut self.order else { return self.admit(event, place) };

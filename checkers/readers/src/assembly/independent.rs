@@ -77,7 +77,7 @@ impl Function<'_> {
 impl Pairs {
     /// The evidence from one client event. `open` is the open operation of its process.
     #[inline(always)]
-    fn of(event: &ClientEvent, value: Item<'_>, function: Function<'_>, open: Option<Operation<'_>>) -> Pairs {
+    fn new(event: &ClientEvent, value: Item<'_>, function: Function<'_>, open: Option<Operation<'_>>) -> Pairs {
         if event.event_type != EventType::Invoke {
             let is_keyed = function.is_of_elements && open.is_some_and(|open| is_keyed_truth(value, open));
             return if is_keyed { Pairs::Tuples } else { Pairs::Unknown };
@@ -163,17 +163,17 @@ impl IndependentKeys {
         self.has_other_operations |= !function.is_of_registers;
         // Once pairs are known to contain keys, a further pair cannot change that.
         let is_usual = self.pairs == Pairs::Tuples && matches!(value, Item::List(items) if items.len() == 2);
-        self.pairs = match (self.pairs, if is_usual { Pairs::Unknown } else { Pairs::of(event, value, function, open) })
-        {
-            (Pairs::Other, _) => Pairs::Other,
-            (known, Pairs::Unknown) => known,
-            (Pairs::Values, Pairs::Tuples) | (Pairs::Tuples, Pairs::Values) => {
-                let problem = "found reads both with and without a key: \
+        self.pairs =
+            match (self.pairs, if is_usual { Pairs::Unknown } else { Pairs::new(event, value, function, open) }) {
+                (Pairs::Other, _) => Pairs::Other,
+                (known, Pairs::Unknown) => known,
+                (Pairs::Values, Pairs::Tuples) | (Pairs::Tuples, Pairs::Values) => {
+                    let problem = "found reads both with and without a key: \
                                expected `[key nil]` in all reads or in none";
-                return Err((place(), problem.to_owned()));
-            }
-            (_, evidence) => evidence,
-        };
+                    return Err((place(), problem.to_owned()));
+                }
+                (_, evidence) => evidence,
+            };
         if matches!(self.pairs, Pairs::Unknown | Pairs::Tuples)
             && self.misfit.is_none()
             && let Some(problem) = misfit(event, value, function, open)

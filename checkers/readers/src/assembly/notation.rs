@@ -39,7 +39,7 @@ pub(super) fn conclude(draft: History, account: &mut Account, renaming: &Renamin
         }
     }
 
-    let results = Results::of(&history);
+    let results = Results::new(&history);
     let mut totals = results.totals();
     totals.have_answers |= account.beyond_plain.has_fields;
     account.survey.conclude(&history, &totals, renaming);

@@ -17,7 +17,7 @@ pub(super) struct Parts(Vec<(Box<str>, Value)>);
 
 impl Parts {
     /// `None` for a value that is not packed.
-    pub(crate) fn of(history: &History, value: ValueId) -> Option<Parts> {
+    pub(crate) fn new(history: &History, value: ValueId) -> Option<Parts> {
         let item = history.item(value);
         let Value::Map(fields) = is_packed(item).then(|| item.to_value())? else { return None };
         let named = |(name, content)| if let Value::Text(name) = name { Some((name, content)) } else { None };
@@ -56,7 +56,7 @@ impl Lowering<'_> {
         let mut history = draft.clone();
 
         for operation in draft.operations() {
-            let [asked, answered] = [operation.argument_id(), operation.result_id()].map(|id| Parts::of(draft, id));
+            let [asked, answered] = [operation.argument_id(), operation.result_id()].map(|id| Parts::new(draft, id));
             if asked.is_none() && answered.is_none() {
                 continue;
             }
@@ -245,7 +245,7 @@ impl Lowering<'_> {
             beyond.has_fields = true;
 
             let question = if *name == *"result" {
-                OpenQuestion::of_unused_result(function, operation.index()).at_stake(Stake::Open, Stake::None)
+                OpenQuestion::for_unused_result(function, operation.index()).at_stake(Stake::Open, Stake::None)
             } else if beyond.dropped.iter().all(|known| known.subject != *name) {
                 let finding = format!(
                     "`{name}` of the {function} #{} was ignored: only the model `store` judges it",

@@ -31,7 +31,7 @@ struct Returns {
 pub(crate) struct Results(BTreeMap<String, Returns>);
 
 impl Results {
-    pub(crate) fn of(history: &History) -> Results {
+    pub(crate) fn new(history: &History) -> Results {
         let mut all: FxHashMap<ValueId, (&str, Returns)> = FxHashMap::default();
         for operation in history.operations() {
             let first = || {
@@ -96,7 +96,7 @@ impl Results {
         ["add", "remove"].into_iter().filter(is_doubtful).map(|function| {
             let finding =
                 format!("the result of {function} was taken to say whether the set changed, but it never varies");
-            OpenQuestion::of_result(finding, function, "applied", &[IGNORED])
+            OpenQuestion::for_result(finding, function, "applied", &[IGNORED])
         })
     }
 
@@ -106,7 +106,7 @@ impl Results {
             let is_refusal = StoreFunction::named(function) == Some(StoreFunction::Cas)
                 || ["release", "unlock"].contains(&&**function);
             let index = returns.first_result.or(returns.first_truth.filter(|_| !is_refusal))?;
-            let question = OpenQuestion::of_unused_result(function, index);
+            let question = OpenQuestion::for_unused_result(function, index);
             let for_invalid = if returns.first_truth.is_some() { Stake::Open } else { Stake::None };
             Some((question.at_stake(Stake::Open, for_invalid), returns.first_result.is_none()))
         };

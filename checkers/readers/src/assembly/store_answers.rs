@@ -36,7 +36,7 @@ pub(super) fn named_for_store(history: &History, account: &mut Account, renaming
     let has_whole_operations = account.draft.has_whole_operations;
     let answer_of_write = |id| {
         let operation = history.operation(id);
-        let mut answer = Answer::of(operation, &ambiguous);
+        let mut answer = Answer::new(operation, &ambiguous);
         let has_no_result = has_whole_operations && !answer.is_explicit;
         let has_usual_meaning = is_declared && renaming.of_result(operation.function()).is_none();
         answer.result.take_if(|result| {
@@ -101,7 +101,7 @@ pub(super) fn named_for_store(history: &History, account: &mut Account, renaming
                 }
             }
             Some(StoreFunction::Get) => {
-                let answer = Answer::of(operation, &ambiguous);
+                let answer = Answer::new(operation, &ambiguous);
                 match answer.result {
                     // The model would take its fields for the parts of the answer.
                     Some(unwritten @ Value::Map(_)) if answer.parts.is_empty() && !ambiguous.contains(unwritten) => {
@@ -110,7 +110,7 @@ pub(super) fn named_for_store(history: &History, account: &mut Account, renaming
                     _ => answer.of_read(),
                 }
             }
-            _ if is_marked(operation.result()) => Answer::of(operation, &ambiguous).of_read(),
+            _ if is_marked(operation.result()) => Answer::new(operation, &ambiguous).of_read(),
             _ => operation.result().clone(),
         };
         (operation.key().cloned(), [with_conditions_named(operation), result])
@@ -266,7 +266,7 @@ fn new_value(cas: Operation<'_>) -> &Value {
 }
 
 impl<'a> Answer<'a> {
-    fn of(operation: Operation<'a>, ambiguous: &FxHashSet<&Value>) -> Answer<'a> {
+    fn new(operation: Operation<'a>, ambiguous: &FxHashSet<&Value>) -> Answer<'a> {
         let whole = operation.result();
         let bare = Answer { result: Some(whole), is_explicit: false, parts: Vec::new() };
         let Value::Map(fields) = whole else { return bare };
@@ -447,7 +447,7 @@ fn meaning<'a>(
         // Redis answers with the new length.
         Append if all(&|one| is_echo(one) || matches!(one.value, Value::Int(_) | Value::Nil)) => {
             let finding = format!("the result of {name} was ignored, but it is a number");
-            survey.ask(0, OpenQuestion::of_result(finding, name, IGNORED, &[]).at_stake(Stake::Open, Stake::None));
+            survey.ask(0, OpenQuestion::for_result(finding, name, IGNORED, &[]).at_stake(Stake::Open, Stake::None));
             return None;
         }
         Append => ("value", &["previous", IGNORED]),
@@ -455,7 +455,7 @@ fn meaning<'a>(
     };
 
     let finding = format!("the result of {name} was taken as `{assumed}`");
-    let mut question = OpenQuestion::of_result(finding, name, assumed, others);
+    let mut question = OpenQuestion::for_result(finding, name, assumed, others);
     if assumed == "previous" && are_unwritten_words(results, history) {
         question.finding += ", but its words may be outcomes, to be renamed to ok or fail";
         question.for_invalid = Stake::Open;

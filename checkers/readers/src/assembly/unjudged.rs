@@ -64,7 +64,7 @@ fn about_argument<'h>(mut successes: impl Iterator<Item = Operation<'h>> + Clone
 
     let is_placeholder =
         may_be_placeholder(stray.argument()) && successes.all(|one| one.argument_id() == stray.argument_id());
-    let question = OpenQuestion::of_argument(stray, "it may change the answer");
+    let question = OpenQuestion::for_argument(stray, "it may change the answer");
     (!is_placeholder).then(|| question.at_stake(Stake::Open, Stake::Open))
 }
 
@@ -86,7 +86,7 @@ fn may_be_placeholder(argument: &Value) -> bool {
 fn about_elements<'h>(mut removes: impl Iterator<Item = Operation<'h>>) -> Option<OpenQuestion> {
     let remove = removes.find(|one| one.argument_id() == ValueId::NIL && one.key_id().is_none())?;
     let doubt = "a set needs an element (for a queue: add=enqueue,remove=dequeue)";
-    Some(OpenQuestion::of_argument(remove, doubt).at_stake(Stake::Open, Stake::Open))
+    Some(OpenQuestion::for_argument(remove, doubt).at_stake(Stake::Open, Stake::Open))
 }
 
 /// If all reads return objects and no write has one, those may only wrap the values, as `{"Ok":7}` does.

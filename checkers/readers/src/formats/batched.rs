@@ -79,7 +79,7 @@ impl Lists {
     /// Like [`Lists::take`], for a packed value from other lists. The caller copies their flag.
     #[inline]
     pub(crate) fn take_packed(&mut self, packed: &[u8]) -> BatchedValue {
-        match Item::of_packed(packed) {
+        match Item::from_packed(packed) {
             Item::Nil => BatchedValue::Nil,
             Item::Int(number) => BatchedValue::Int(number),
             Item::List(_) | Item::Map(_) => {
@@ -123,8 +123,8 @@ impl Lists {
         match value {
             BatchedValue::Nil => Item::Nil,
             BatchedValue::Int(number) => Item::Int(number),
-            BatchedValue::Plain(at) => Item::of_plain(&self.plain[at]).expect("lists and maps are packed"),
-            BatchedValue::Packed { begin, end, .. } => Item::of_packed(self.of(begin, end)),
+            BatchedValue::Plain(at) => Item::from_plain(&self.plain[at]).expect("lists and maps are packed"),
+            BatchedValue::Packed { begin, end, .. } => Item::from_packed(self.of(begin, end)),
         }
     }
 }

@@ -185,7 +185,7 @@ impl Records {
     }
 
     fn add_whole(&mut self, fields: &[Named<'_>], line: u32) -> Result<(), Rejection> {
-        let mut tree = Tree::of(fields);
+        let mut tree = Tree::new(fields);
         let at = line as usize;
         let Some(calls) = &mut self.calls else { return self.decoder.proposer.observe(&mut tree, at) };
 

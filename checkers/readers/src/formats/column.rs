@@ -3,7 +3,7 @@
 use shakedown_history::internal::StoreFunction;
 
 pub(crate) fn has(names: &[&str], column: Column) -> bool {
-    names.iter().any(|name| Column::of(name) == Some(column))
+    names.iter().any(|name| Column::from_name(name) == Some(column))
 }
 
 /// True for the header of a table in which each row is an operation with two of its start, its end and its duration.
@@ -84,12 +84,12 @@ impl Column {
             }
             b"error" | b"err" | b"exception" => Column::Error,
             b"ok" | b"success" | b"succeeded" => Column::Success,
-            name => return Column::of_boundary(name),
+            name => return Column::for_boundary(name),
         })
     }
 
     /// Recognises the start or the end of a call: its verb, and perhaps a word for a time, as in `invoke_ts`.
-    fn of_boundary(name: &[u8]) -> Option<Column> {
+    fn for_boundary(name: &[u8]) -> Option<Column> {
         let verb = ["timestamp", "time", "ts", "at"].iter().find_map(|word| name.strip_suffix(word.as_bytes()));
 
         match (verb.unwrap_or(name), verb.is_some()) {
@@ -103,7 +103,7 @@ impl Column {
     }
 
     /// Like [`Column::with_unit`], without the unit.
-    pub(crate) fn of(name: &str) -> Option<Column> {
+    pub(crate) fn from_name(name: &str) -> Option<Column> {
         Column::with_unit(name).map(|(column, _)| column)
     }
 

@@ -79,7 +79,7 @@ impl Model for Sample<'_> {
     fn add(&mut self, record: &Record<'_>, _: &mut Tally) -> Result<(), Rejection> {
         let Some(fewer) = self.wanted.checked_sub(1) else { return Ok(()) };
         self.wanted = fewer;
-        self.proposer.observe(&mut Tree::of(&record.fields), record.line as usize)
+        self.proposer.observe(&mut Tree::new(&record.fields), record.line as usize)
     }
 
     fn add_usual(&mut self, text: &str, place: &Record<'_>, _: &mut Tally) -> usize {

@@ -61,7 +61,7 @@ impl Batch {
 
     /// Decodes a record, and learns its stencil.
     pub(super) fn decoded_event(&mut self, record: &Record<'_>) -> Result<BatchedEvent, Rejection> {
-        let mut tree = Tree::of(&record.fields);
+        let mut tree = Tree::new(&record.fields);
         let mapping = self.decoder.mapping_for(&mut tree, record.at)?;
         let event = mapping.decode(&mut tree).and_then(|decoded| Ok(self.event(decoded, record.at)?));
         let event = self.decoder.conclude(event, &mut tree, record.at)?;

@@ -74,7 +74,7 @@ pub(crate) fn events_in_map(text: &str) -> Option<usize> {
 
 impl Layout {
     /// Recognises the layout of a text. `text` is the part of its `head` for which the scanner was made.
-    pub(crate) fn of(head: &[u8], text: &str, scanner: &Scanner<'_>, reader: &Reader) -> Result<Layout, Problem> {
+    pub(crate) fn new(head: &[u8], text: &str, scanner: &Scanner<'_>, reader: &Reader) -> Result<Layout, Problem> {
         let (renaming, start) = (&reader.renaming, text.trim_start());
         if sessions::are_cobra(head) {
             return Ok(Layout::Cobra);
@@ -90,7 +90,7 @@ impl Layout {
         {
             return Err(no_text(head));
         }
-        let object = FirstObject::of(start, renaming);
+        let object = FirstObject::new(start, renaming);
         if let Some(mapping) = reader.mapping() {
             let is_plain = object.is_none() && reader.pattern.is_none() && scanner.table.is_none();
             let notation = format_of(start).filter(|format| is_plain && *format == Format::Edn);
@@ -140,7 +140,7 @@ impl Layout {
 
         let renaming = &reader.renaming;
         let is_open = |object: FirstObject<'_>| !object.is_whole && object.layout().is_none();
-        FirstObject::of(text.trim_start(), renaming).is_some_and(is_open)
+        FirstObject::new(text.trim_start(), renaming).is_some_and(is_open)
             && FirstObject::records_in_field(text, renaming, VOCABULARY.is_record).is_none()
     }
 }
@@ -271,8 +271,8 @@ mod tests {
             ("", None),
             ("\u{1}\0\u{2}", None),
         ] {
-            let scanner = Scanner::of(&mut head.to_owned(), &VOCABULARY, &USUAL, false);
-            assert_eq!(Layout::of(head.as_bytes(), head, &scanner, &USUAL).ok(), layout, "{head}");
+            let scanner = Scanner::new(&mut head.to_owned(), &VOCABULARY, &USUAL, false);
+            assert_eq!(Layout::new(head.as_bytes(), head, &scanner, &USUAL).ok(), layout, "{head}");
         }
         assert!(
             Layout::is_undecided(b"[{\"Input\":{\"x\":\"long", &USUAL)

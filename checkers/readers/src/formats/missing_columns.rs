@@ -11,7 +11,7 @@ use crate::renaming::Renaming;
 /// Refuses a table of operations with a duration and one time, which may be that of the start or of the end.
 pub(crate) fn one_time(table: &Table, renaming: &Renaming) -> Option<Problem> {
     let names: Vec<&str> = table.names.iter().map(|name| renaming.of(name)).collect();
-    let name_of = |column| Some(&table.names[names.iter().position(|name| Column::of(name) == Some(column))?]);
+    let name_of = |column| Some(&table.names[names.iter().position(|name| Column::from_name(name) == Some(column))?]);
     let (time, length) = (name_of(Column::Time)?, name_of(Column::Duration)?);
     (has(&names, Column::Function) && !has_operations(&names) && !has_invocations(table)).then(|| {
         let problem =
@@ -119,7 +119,7 @@ impl<'t> Sample<'t> {
     }
 
     fn unknown(&self) -> impl Iterator<Item = usize> {
-        (0..self.names.len()).filter(|at| Column::of(self.names[*at]).is_none())
+        (0..self.names.len()).filter(|at| Column::from_name(self.names[*at]).is_none())
     }
 }
 

@@ -121,7 +121,7 @@ impl Stencils {
     ) -> Run {
         let mut run = Run { records: 0, end: at };
         let mut lines_before = 0;
-        let mut contents = Contents::of(text);
+        let mut contents = Contents::new(text);
 
         while let Some(Fit { stencil: position, end }) = self.trie.find(run.end, &mut contents) {
             let stencil = &self.stencils[position];
@@ -215,8 +215,8 @@ impl Span {
     #[inline]
     fn object(&self, contents: &Contents<'_>) -> u64 {
         match self.hole.and_then(|hole| contents.integer(hole)) {
-            Some(number) => Objects::of_number(number),
-            None => self.with_text(contents, Objects::of_text),
+            Some(number) => Objects::hash_of_number(number),
+            None => self.with_text(contents, Objects::hash_of_text),
         }
     }
 

@@ -6,7 +6,7 @@ use crate::records::{FirstObject, Vocabulary};
 
 pub(crate) static VOCABULARY: Vocabulary = Vocabulary {
     is_field: |name| Column::with_unit(name).is_some(),
-    is_time: |name| Column::of(name).is_some_and(Column::is_time),
+    is_time: |name| Column::from_name(name).is_some_and(Column::is_time),
     is_word: |word| is_function(word) || event_type::spelled(word).is_some() && !word.eq_ignore_ascii_case("info"),
     is_header: |names| has(names, Column::Function) && has(names, Column::Type) || has_operations(names),
     is_record: |names| {

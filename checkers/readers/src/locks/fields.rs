@@ -64,7 +64,7 @@ impl Field {
         matches!(self, Time | Asked | Acquired | Renewed | Released | Expires | Lasts)
     }
 
-    pub(crate) fn of(name: &str) -> Option<Field> {
+    pub(crate) fn from_name(name: &str) -> Option<Field> {
         <Field as records::Field>::named(name).map(|meaning| meaning.field)
     }
 }
@@ -74,7 +74,7 @@ fn is_number(text: &str) -> bool {
 }
 
 fn is_time(text: &str) -> bool {
-    Timestamp::of(text, None).is_some()
+    Timestamp::new(text, None).is_some()
 }
 
 const ENDS: &[Field] = &[Field::Released, Field::Expires, Field::Lasts];
@@ -84,7 +84,7 @@ impl records::Field for Field {
         Suspicion {
             meaning: "event",
             lacks: &[Field::Event, Field::Acquired],
-            by_name: (&[""], |text| Kind::of(text).is_some()),
+            by_name: (&[""], |text| Kind::from_word(text).is_some()),
             by_content: None,
         },
         Suspicion {
@@ -106,7 +106,7 @@ impl records::Field for Field {
             lacks: ENDS,
             by_name: (&["releas", "until", "expir", "end", "stop", "free", "left", "deadline"], is_time),
             by_content: Some(|text| {
-                Timestamp::of(text, None).is_some_and(|time| time.plain().is_none_or(|number| number > 1e9))
+                Timestamp::new(text, None).is_some_and(|time| time.plain().is_none_or(|number| number > 1e9))
             }),
         },
         Suspicion {
@@ -152,15 +152,15 @@ impl records::Field for Field {
 }
 
 pub(super) static VOCABULARY: Vocabulary = Vocabulary {
-    is_field: |name| Field::of(name).is_some(),
-    is_time: |name| Field::of(name).is_some_and(Field::is_time),
+    is_field: |name| Field::from_name(name).is_some(),
+    is_time: |name| Field::from_name(name).is_some_and(Field::is_time),
     is_word: |word| EVENTS.iter().any(|(_, words)| words.contains(&word)),
-    is_header: |names| names.iter().filter_map(|name| Field::of(name)).count() >= 2,
+    is_header: |names| names.iter().filter_map(|name| Field::from_name(name)).count() >= 2,
     is_record: |names| {
         names.contains(&"spec")
             || names
                 .iter()
-                .filter_map(|name| Field::of(name))
+                .filter_map(|name| Field::from_name(name))
                 .any(|field| matches!(field, Field::Holder | Field::Token))
     },
     presets: &OF_LOCKS,
@@ -258,7 +258,7 @@ const EVENTS: [(Kind, &[&str]); 12] = [
 
 impl Kind {
     /// Recognises a word such as `acquired`, `started_leading` or `write_rejected`.
-    pub(crate) fn of(word: &str) -> Option<Kind> {
+    pub(crate) fn from_word(word: &str) -> Option<Kind> {
         let plain = plain(word);
         let known = EVENTS.iter().find(|(_, words)| words.contains(&&*plain)).map(|(kind, _)| *kind);
         let is_refusal = || plain.len() < 50 && REFUSALS.iter().any(|word| plain.contains(word)) && is_compound(&plain);
@@ -269,7 +269,7 @@ impl Kind {
     pub(crate) fn is_mentioned(text: &str) -> bool {
         text.split(|char: char| !char.is_alphabetic()).map(plain).any(|word| {
             matches!(&*word, "got" | "took" | "taken" | "obtained" | "holding" | "freed" | "releasing" | "gave")
-                || word != "lock" && !matches!(Kind::of(&word), None | Some(Kind::Asked | Kind::Refused))
+                || word != "lock" && !matches!(Kind::from_word(&word), None | Some(Kind::Asked | Kind::Refused))
         })
     }
 }
@@ -317,6 +317,6 @@ pub(super) fn is_refusal(field: Field, outcome: &str) -> Option<bool> {
         (Some(400..600), ..) => true,
         (.., "fail" | "failure" | "error" | "conflict" | "forbidden" | "timeout" | "timedout" | "busy") => true,
         (.., "" | "ok" | "success" | "succeeded" | "done" | "committed") => false,
-        _ => Kind::of(outcome).or_else(|| Kind::of(&plain(outcome)))? == Kind::Refused,
+        _ => Kind::from_word(outcome).or_else(|| Kind::from_word(&plain(outcome)))? == Kind::Refused,
     })
 }

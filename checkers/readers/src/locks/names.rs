@@ -57,7 +57,7 @@ impl Names {
             None => {
                 if self.first_unnamed.is_none() {
                     self.first_unnamed = Some(row.line);
-                    let unknown = record.fields.iter().filter(|named| Field::of(&named.name).is_none());
+                    let unknown = record.fields.iter().filter(|named| Field::from_name(&named.name).is_none());
                     self.candidates = unknown
                         .map(|named| Candidate { name: named.name.to_string(), ..Candidate::default() })
                         .collect();

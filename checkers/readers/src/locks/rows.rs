@@ -99,7 +99,7 @@ impl Rows {
         match found.field {
             Field::Mode => mode_in(&found.named.name, word()).is_none(),
             // Nodes have many states.
-            Field::Event if matches!(&*found.named.name, "state" | "role") => Kind::of(word()).is_none(),
+            Field::Event if matches!(&*found.named.name, "state" | "role") => Kind::from_word(word()).is_none(),
             Field::Status => found.cell().is_nested() || is_level_or_state(word()),
             Field::Lock | Field::Holder | Field::Event | Field::Lasts => found.cell().is_nested(),
             _ => false,
@@ -112,7 +112,8 @@ impl Rows {
         let is_data = |found: &Found<'_, Field>| {
             found.field == Field::Status
                 && found.named.name == "result"
-                && (found.count().is_some() || kind == Kind::Read && Kind::of(self.renaming.of(&found.text)).is_none())
+                && (found.count().is_some()
+                    || kind == Kind::Read && Kind::from_word(self.renaming.of(&found.text)).is_none())
         };
         let results = fields.all(Field::Status).filter(|found| is_data(found));
         let results = results.filter(|found| is_refusal(Field::Status, self.renaming.of(&found.text)) == Some(true));
@@ -133,9 +134,10 @@ impl Rows {
         let has = |field| fields.get(field).is_some();
         let words = || fields.all(Field::Event).map(|found| (found, self.renaming.of(&found.text)));
         // Any of several events may be a refusal, and any may be a known one.
-        let kinds = || words().filter_map(|(found, word)| Some((found.rank, Kind::of(word)?)));
+        let kinds = || words().filter_map(|(found, word)| Some((found.rank, Kind::from_word(word)?)));
         let named = kinds().min_by_key(|(rank, kind)| (*kind != Kind::Refused, *rank)).map(|(_, kind)| kind);
-        let by_status = || fields.all(Field::Status).filter_map(|found| Kind::of(self.renaming.of(&found.text))).next();
+        let by_status =
+            || fields.all(Field::Status).filter_map(|found| Kind::from_word(self.renaming.of(&found.text))).next();
         let is_specific = |field| fields.get(field).is_some_and(|found| found.rank <= 3);
         let is_of_lock = has(Field::Token) || is_specific(Field::Holder) || is_specific(Field::Lock);
         let problem = match (named.or_else(|| by_status().filter(|_| !has(Field::Event))), words().next()) {
@@ -183,8 +185,10 @@ impl Rows {
 
     /// True for a message of a logger that mentions no event.
     fn is_message(&self, record: &Record<'_>) -> bool {
-        let mut others =
-            record.fields.iter().filter(|named| !matches!(Field::of(&named.name), Some(Field::Lock | Field::Holder)));
+        let mut others = record
+            .fields
+            .iter()
+            .filter(|named| !matches!(Field::from_name(&named.name), Some(Field::Lock | Field::Holder)));
         record.fields.iter().any(|named| matches!(&*plain(&named.name), "msg" | "message"))
             && !others.any(|named| Kind::is_mentioned(self.renaming.of(&named.cell.text())))
     }

@@ -58,7 +58,7 @@ impl Mapping {
             chosen.ignore_rest_of(outer.trim_end_matches('.'));
         }
         self.refuse_undeclared(chosen.tree)?;
-        Ok(Decoded::of(&chosen, self)?)
+        Ok(Decoded::new(&chosen, self)?)
     }
 
     /// True if the scanner must look for the records inside.

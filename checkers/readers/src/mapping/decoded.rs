@@ -69,7 +69,7 @@ pub(crate) struct Decoded<'a> {
 }
 
 impl<'a> Decoded<'a> {
-    pub(super) fn of(chosen: &Chosen<'a, '_, '_>, mapping: &'a Mapping) -> Result<Decoded<'a>, Problem> {
+    pub(super) fn new(chosen: &Chosen<'a, '_, '_>, mapping: &'a Mapping) -> Result<Decoded<'a>, Problem> {
         let is_verbatim = chosen.slots().any(|slot| matches!(slot, Slot::Input | Slot::Output));
         let [asked, answered] = if is_verbatim { [Slot::Input, Slot::Output] } else { [Slot::Value, Slot::Result] };
         let word = if is_verbatim { Some(RAW_CALL.into()) } else { word_of(chosen)? };

@@ -195,7 +195,7 @@ impl Mapping {
         for (slot, path) in fields {
             let is_free = |take: &Take| take.slot != slot && take.paths.iter().all(|other| other != path);
             if self.common.take.iter().all(is_free) && !self.common.ignore.iter().any(|other| other == path) {
-                self.common.take.push(Take::of(slot, path));
+                self.common.take.push(Take::new(slot, path));
             }
         }
     }

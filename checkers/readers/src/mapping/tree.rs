@@ -70,7 +70,7 @@ impl<'r> std::ops::Index<NodeId> for Tree<'r> {
 }
 
 impl<'r> Tree<'r> {
-    pub(crate) fn of(fields: &[Named<'r>]) -> Tree<'r> {
+    pub(crate) fn new(fields: &[Named<'r>]) -> Tree<'r> {
         // A renaming copies an inner field to the top, but the tree has it in its place.
         let is_copy = |field: &Named<'_>| {
             let is_around = |outer: &Named<'_>| {

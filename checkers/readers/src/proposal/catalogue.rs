@@ -199,7 +199,9 @@ impl Catalogue {
         let has_value = self.filled(tree, leaves, Role::Of(Column::Value)).is_some() && self.has_operations;
         self.open(tree, leaves, renaming, &|field, inner| {
             let roles = || {
-                inner.iter().map(|(name, _)| Role::of(renaming.nested(&field.path, name).unwrap_or(name), Place::Reply))
+                inner
+                    .iter()
+                    .map(|(name, _)| Role::new(renaming.nested(&field.path, name).unwrap_or(name), Place::Reply))
             };
             let has_result_inside = || roles().any(|role| role == Role::Of(Column::Result));
             let is_reply = || match StoreFunction::named(function) {
@@ -327,7 +329,7 @@ impl Catalogue {
             (Place::Top, _) if !self.has_operations && field.has_usual_name() => 1,
             // Loggers and web servers use these names, too.
             _ if ["v", "k", "object", "method", "action", "thread", "session", "sid"].contains(&&*field.name) => 4,
-            (Place::Request, _) if Column::of(&field.name) != Some(Column::Function) => 5,
+            (Place::Request, _) if Column::from_name(&field.name) != Some(Column::Function) => 5,
             (_, Role::Arguments) => 5,
             (Place::Top, _) => 2,
             _ => 3,

@@ -144,7 +144,7 @@ impl UnusedField {
     }
 
     fn is_key_of_list(&self) -> bool {
-        self.path.strip_prefix(OUTER).and_then(Column::of) == Some(Column::Key)
+        self.path.strip_prefix(OUTER).and_then(Column::from_name) == Some(Column::Key)
     }
 
     /// A request has no logger, so a `stream`, a `level` or a `region` in it is an argument.

@@ -119,7 +119,7 @@ impl Function {
         let role = match renaming.within(&self.name, &field.path) {
             _ if matches!(leaf.role, Role::Naming | Role::Blank) => return leaf.role,
             // All results of a function show what `result` means in it.
-            Some(new) if field.path != "result" || new == IGNORED => match Role::of(new, field.place) {
+            Some(new) if field.path != "result" || new == IGNORED => match Role::new(new, field.place) {
                 Role::Detail(APPLIED) if is_of_set => Role::Of(Column::Result),
                 role => role.within(self.of_store, new, field.place),
             },
@@ -141,7 +141,7 @@ impl Function {
         for leaf in leaves {
             let known = self.uses.iter().position(|one| one.field == leaf.field && one.role == leaf.role);
             let at = known.unwrap_or_else(|| {
-                self.uses.push(Use::of(leaf, tree[leaf.node].cell.is_bare()));
+                self.uses.push(Use::new(leaf, tree[leaf.node].cell.is_bare()));
                 self.uses.len() - 1
             });
             is_new |= known.is_none() | self.uses[at].note(tree, leaf, phase);
@@ -151,7 +151,7 @@ impl Function {
 }
 
 impl Use {
-    fn of(leaf: &Leaf, is_bare: bool) -> Use {
+    fn new(leaf: &Leaf, is_bare: bool) -> Use {
         Use {
             field: leaf.field,
             role: leaf.role,

@@ -284,7 +284,7 @@ impl<'a, 'r> Evidence<'a, 'r> {
                 "the result `{word:.40}` of {} was taken as its outcome, but it is also a value",
                 function.name
             );
-            let question = OpenQuestion::of_result(finding, &function.name, STATUS, &["value", "previous"]);
+            let question = OpenQuestion::for_result(finding, &function.name, STATUS, &["value", "previous"]);
             self.survey.ask_if_written(&word, true, self.at, question.at_stake(Stake::Open, Stake::Open));
         }
         if let Some(value) = value
@@ -438,7 +438,7 @@ impl<'a, 'r> Evidence<'a, 'r> {
             Some("info") => Some((Answer::Unknown, None)),
             Some(_) => None,
             None => {
-                let mut question = OpenQuestion::of_omitted_part(&function.name, &flag.path, &Value::Bool(false));
+                let mut question = OpenQuestion::for_omitted_part(&function.name, &flag.path, &Value::Bool(false));
                 if !function.is_conditional() && self.stated.is_some() {
                     question.for_invalid = Stake::Noted;
                 }

@@ -37,7 +37,7 @@ impl Proposer {
             at,
             function: &function.name,
             event_type: if has_failed { EventType::Fail } else { phase.event_type() },
-            object: best(Column::Key).as_deref().map(Objects::of_text),
+            object: best(Column::Key).as_deref().map(Objects::hash_of_text),
             states_outcome: function.states_outcome,
         };
 

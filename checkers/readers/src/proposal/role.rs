@@ -64,8 +64,8 @@ impl Place {
 }
 
 impl Role {
-    pub(crate) fn of(name: &str, place: Place) -> Role {
-        match (place, &*plain(name), Column::of(name)) {
+    pub(crate) fn new(name: &str, place: Place) -> Role {
+        match (place, &*plain(name), Column::from_name(name)) {
             (_, IGNORED, _) => Role::Ignored,
             _ if name == KEY_PART => Role::KeyPart,
             (Place::Request, "type" | "name" | "kind", _) => Role::Of(Column::Function),
@@ -94,7 +94,7 @@ impl Role {
         }
     }
 
-    /// Like [`Role::of`]. Events have one time and a server, and whole operations two times.
+    /// Like [`Role::new`]. Events have one time and a server, and whole operations two times.
     pub(crate) fn in_layout(name: &str, place: Place, has_operations: bool) -> Role {
         let of_event = match &*name.to_ascii_lowercase() {
             _ if has_operations || place != Place::Top => None,
@@ -106,7 +106,7 @@ impl Role {
             _ => None,
         };
 
-        match (of_event.unwrap_or_else(|| Role::of(name, place)), has_operations) {
+        match (of_event.unwrap_or_else(|| Role::new(name, place)), has_operations) {
             (Role::Of(Column::Time | Column::Index), true) => Role::Remark,
             (Role::Of(Column::Start | Column::End | Column::Duration), false) => Role::Remark,
             (Role::Id | Role::Snapshot | Role::Commit | Role::Times, false) => Role::None,
@@ -189,5 +189,5 @@ impl Role {
 
 /// True if a field at the top of a record has no use but that of an id.
 pub(crate) fn may_be_id(name: &str) -> bool {
-    matches!(Role::of(name, Place::Top), Role::None | Role::Id | Role::Of(Column::Process))
+    matches!(Role::new(name, Place::Top), Role::None | Role::Id | Role::Of(Column::Process))
 }

@@ -289,7 +289,7 @@ impl Proposer {
         main.take.iter_mut().for_each(|take| take.paths.retain(|path| !ignored.contains(path)));
         main.take.retain(|take| !take.paths.is_empty());
         match function.naming {
-            Naming::Record => main.take.extend([Slot::Input, Slot::Output].map(|slot| Take::of(slot, WHOLE))),
+            Naming::Record => main.take.extend([Slot::Input, Slot::Output].map(|slot| Take::new(slot, WHOLE))),
             Naming::Field(_) if function.name != crate::renaming::RAW_CALL => {
                 main.set.push((Slot::Function, quoted(&function.name)));
             }
@@ -333,7 +333,7 @@ fn add_take(rule: &mut Rule, slot: Slot, part: Option<String>, path: &str) {
     match rule.take.iter_mut().find(|take| take.slot == slot && take.part == part) {
         Some(take) if take.paths.iter().any(|known| known == path) => {}
         Some(take) => take.paths.push(path.to_owned()),
-        None => rule.take.push(Take { part, ..Take::of(slot, path) }),
+        None => rule.take.push(Take { part, ..Take::new(slot, path) }),
     }
 }
 
@@ -357,5 +357,5 @@ fn as_table_of_outcomes(mapping: &mut Mapping, is_status: &dyn Fn(&str) -> bool)
         mapping.outcomes.extend((word != phase.name()).then_some((word, phase)));
     }
     mapping.rules.retain(|rule| entry(rule).is_none_or(|(other, ..)| other != path));
-    mapping.common.take.push(Take::of(Slot::Outcome, &path));
+    mapping.common.take.push(Take::new(Slot::Outcome, &path));
 }

@@ -142,7 +142,7 @@ impl Proposer {
         let mut object = None;
         visit(parts, tree, ROOT, &mut |part, node| {
             if part.is_key {
-                object = Some(Objects::of_text(&tree[node].cell.text()));
+                object = Some(Objects::hash_of_text(&tree[node].cell.text()));
             }
         });
         visit(parts, tree, ROOT, &mut |part, node| {

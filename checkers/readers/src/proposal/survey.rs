@@ -99,21 +99,21 @@ pub(super) struct Kind {
 }
 
 impl Objects {
-    pub(crate) fn of_text(key: &str) -> u64 {
-        key.parse::<i64>().map_or_else(|_| FxBuildHasher.hash_one(key), Objects::of_number)
+    pub(crate) fn hash_of_text(key: &str) -> u64 {
+        key.parse::<i64>().map_or_else(|_| FxBuildHasher.hash_one(key), Objects::hash_of_number)
     }
 
     #[inline]
-    pub(crate) fn of_number(key: i64) -> u64 {
+    pub(crate) fn hash_of_number(key: i64) -> u64 {
         FxBuildHasher.hash_one(key)
     }
 
     /// The hash of a key. `None` for one that is neither a number nor text.
     #[inline]
-    pub(crate) fn of(key: Item<'_>) -> Option<u64> {
+    pub(crate) fn hash_of_key(key: Item<'_>) -> Option<u64> {
         match key {
-            Item::Int(number) => Some(Objects::of_number(number)),
-            Item::Text(text) => Some(Objects::of_text(text)),
+            Item::Int(number) => Some(Objects::hash_of_number(number)),
+            Item::Text(text) => Some(Objects::hash_of_text(text)),
             _ => None,
         }
     }

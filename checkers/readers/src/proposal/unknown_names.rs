@@ -35,12 +35,12 @@ struct Examples {
 /// Returns `None` if the beginning of the text has no records. `problem` is the reason why nothing better is proposed.
 pub(crate) fn skeleton(head: &str, reader: &Reader, problem: &str) -> Option<String> {
     let mut mapping = Mapping::default();
-    let mut examples = Examples::of(head, reader);
+    let mut examples = Examples::new(head, reader);
     if examples.records < 2
-        && let Some(array) = FirstObject::of(head.trim_start(), &reader.renaming).and_then(|object| object.array)
+        && let Some(array) = FirstObject::new(head.trim_start(), &reader.renaming).and_then(|object| object.array)
     {
         mapping.records = crate::records::name_before(&head[..head.len() - array.len()]);
-        examples = Examples::of(array, reader);
+        examples = Examples::new(array, reader);
     }
 
     let problem = shakedown_history::internal::printable(problem);
@@ -52,9 +52,9 @@ pub(crate) fn skeleton(head: &str, reader: &Reader, problem: &str) -> Option<Str
 }
 
 impl Examples {
-    fn of(text: &str, reader: &Reader) -> Examples {
+    fn new(text: &str, reader: &Reader) -> Examples {
         let mut text = text.to_owned();
-        let scanner = Scanner::of(&mut text, &ANY, reader, true);
+        let scanner = Scanner::new(&mut text, &ANY, reader, true);
         let mut examples = Examples::default();
         scanner.scan(&text, 0, &mut examples, &mut Tally::default()).read(scanner.beginning(), false);
         examples
@@ -89,7 +89,7 @@ impl Examples {
 impl Model for Examples {
     fn add(&mut self, record: &Record<'_>, _: &mut Tally) -> Result<(), Rejection> {
         self.records += 1;
-        self.add_leaves(&mut Tree::of(&record.fields), ROOT, 1);
+        self.add_leaves(&mut Tree::new(&record.fields), ROOT, 1);
         Ok(())
     }
 

@@ -27,7 +27,7 @@ pub enum Next {
 pub type Look<'a> = dyn FnMut(&SoFar<'_>) -> Next + 'a;
 
 impl<'a> SoFar<'a> {
-    pub(crate) fn of(assembly: &'a Assembly, bytes: u64, is_at_rest: bool) -> SoFar<'a> {
+    pub(crate) fn new(assembly: &'a Assembly, bytes: u64, is_at_rest: bool) -> SoFar<'a> {
         SoFar { assembly, is_at_rest, bytes }
     }
 

@@ -69,7 +69,7 @@ impl<'a, N: Notation> Merge<'a, N> {
         if self.has_ended() {
             return;
         }
-        match look(&SoFar::of(&self.assembly, self.bytes, is_at_rest)) {
+        match look(&SoFar::new(&self.assembly, self.bytes, is_at_rest)) {
             Next::GoOn => {}
             Next::Forget(settled) => self.assembly.forget(&settled),
             Next::Enough => self.ended = Some(Ok(())),
@@ -116,7 +116,7 @@ impl<'a, N: Notation> Merge<'a, N> {
             self.left_over = text;
             return Ok(());
         }
-        let reading = Reading::of(self.notation, &text, self.state, more, batch);
+        let reading = Reading::new(self.notation, &text, self.state, more, batch);
         self.merge(&text, reading, batch)
     }
 
@@ -176,7 +176,7 @@ pub(crate) struct Reading<S> {
 
 impl<S: Copy> Reading<S> {
     /// Parses the events at the start of `bytes` into an empty batch.
-    pub(crate) fn of<N: Notation<State = S>>(
+    pub(crate) fn new<N: Notation<State = S>>(
         notation: &N,
         bytes: &[u8],
         state: S,

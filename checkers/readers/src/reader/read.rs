@@ -94,7 +94,7 @@ impl Reader {
             Ok((history, mut account)) => {
                 let mut questions = judged(history, &mut account);
                 if !self.skips_unreadable {
-                    questions.extend(account.error().map(OpenQuestion::of_line));
+                    questions.extend(account.error().map(OpenQuestion::for_line));
                 }
                 return Ok(text_of(&account.proposal(), &questions));
             }
@@ -103,7 +103,7 @@ impl Reader {
 
         let ReadError::Malformed { place, problem, .. } = &error else { return Err(error) };
         let mut source = open(path, options.deadline)?;
-        let head = Text::of(&mut *source).map(|text| text.sample()).unwrap_or_default();
+        let head = Text::new(&mut *source).map(|text| text.sample()).unwrap_or_default();
         skeleton(valid_start(&head), self, &format!("line {}: {problem}", place.line)).ok_or(error)
     }
 
@@ -116,11 +116,11 @@ impl Reader {
         }
 
         let mut source = open(path, options.deadline).ok()?;
-        let mut head = valid_start(&Text::of(&mut *source).ok()?.head).to_owned();
-        let table = Scanner::of(&mut head, &VOCABULARY, self, true).table;
+        let mut head = valid_start(&Text::new(&mut *source).ok()?.head).to_owned();
+        let table = Scanner::new(&mut head, &VOCABULARY, self, true).table;
         let names: Vec<&str> = match &table {
             Some(table) => table.names.iter().map(|name| &**name).collect(),
-            None => FirstObject::of(&head[head.find('{')?..], &self.renaming)?.names,
+            None => FirstObject::new(&head[head.find('{')?..], &self.renaming)?.names,
         };
 
         let pairs_events = |name: &String| {
@@ -224,8 +224,8 @@ pub(crate) fn assemble(
     let mut undecoded = text.head.clone();
     let mut start = decode(&mut undecoded, true);
     let vocabulary = if reader.mapping().is_some() { &DECLARED } else { &VOCABULARY };
-    let scanner = Scanner::of(&mut start, vocabulary, reader, options.whole_lines);
-    let layout = Layout::of(&text.head, &start, &scanner, reader).map_err(|problem| {
+    let scanner = Scanner::new(&mut start, vocabulary, reader, options.whole_lines);
+    let layout = Layout::new(&text.head, &start, &scanner, reader).map_err(|problem| {
         origin.malformed(place_after((0, 0), start.as_bytes(), problem.at), origin.with_advice(&problem))
     })?;
     let mut decoder = Decoder::new(&reader.renaming, layout == Layout::Operations);

@@ -185,7 +185,7 @@ impl<S: Copy> Buffers<S> {
 
     fn read<N: Notation<State = S>>(&mut self, notation: &N, guess: S, piece: &Piece) {
         let more = !matches!(piece.following, Following::Nothing);
-        self.reading = Some((guess, Reading::of(notation, &self.bytes, guess, more, &mut self.batch)));
+        self.reading = Some((guess, Reading::new(notation, &self.bytes, guess, more, &mut self.batch)));
     }
 
     fn merge<N: Notation<State = S>>(&mut self, merge: &mut Merge<'_, N>, piece: Piece) {

@@ -15,7 +15,7 @@ pub(crate) struct FirstObject<'a> {
 
 impl<'a> FirstObject<'a> {
     /// Finds the first object, and renames its fields.
-    pub(crate) fn of(text: &'a str, renaming: &'a Renaming) -> Option<FirstObject<'a>> {
+    pub(crate) fn new(text: &'a str, renaming: &'a Renaming) -> Option<FirstObject<'a>> {
         let mut object = FirstObject::default();
         let mut rest = text;
         while let Some(inner) = rest.strip_prefix('[') {
@@ -33,9 +33,9 @@ impl<'a> FirstObject<'a> {
 
     /// The offset of an array of records that is a field of an object, as in `{"test":"a","history":[{"process":0, …`.
     pub(crate) fn records_in_field(text: &str, renaming: &Renaming, is_record: fn(&[&str]) -> bool) -> Option<usize> {
-        let object = FirstObject::of(text.trim_start(), renaming)?;
+        let object = FirstObject::new(text.trim_start(), renaming)?;
         let array = object.array.filter(|_| object.arrays == 0 && !is_record(&object.names))?;
-        is_record(&FirstObject::of(array, renaming)?.names).then(|| text.len() - array.len())
+        is_record(&FirstObject::new(array, renaming)?.names).then(|| text.len() - array.len())
     }
 
     /// Reads names up to the end of the object, or to invalid JSON.

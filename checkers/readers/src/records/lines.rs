@@ -89,7 +89,7 @@ impl Scan<'_> {
         };
         let has_records = |field: &Named<'_>| {
             let first = field.cell.text();
-            let first = FirstObject::of(&first, &self.scanner.reader.renaming);
+            let first = FirstObject::new(&first, &self.scanner.reader.renaming);
             first.is_some_and(|first| first.arrays > 0 && (self.scanner.vocabulary.is_record)(&first.names))
         };
         if fields.iter().any(has_records) {

@@ -35,7 +35,7 @@ impl Pattern {
         Ok(Pattern { regex, words })
     }
 
-    pub(super) fn of_preset(expression: &str) -> Pattern {
+    pub(super) fn from_preset(expression: &str) -> Pattern {
         // Unicode's letters and digits take a millisecond to compile, and no preset needs them.
         let ascii = expression.replace(r"\d", "[0-9]").replace(r"\w", "[[:word:]]").replace(r"\b", r"(?-u:\b)");
         Pattern { regex: Regex::new(&ascii).expect("the expressions of presets are valid"), words: Vec::new() }

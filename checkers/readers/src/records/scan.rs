@@ -113,7 +113,7 @@ pub(crate) struct Scanner<'a> {
 impl<'a> Scanner<'a> {
     /// Recognises the layout. If the records are in a field of a larger object, overwrites the text before them with
     /// blanks, so that places stay the same.
-    pub(crate) fn of(
+    pub(crate) fn new(
         head: &mut String,
         vocabulary: &'static Vocabulary,
         reader: &'a Reader,
@@ -133,10 +133,10 @@ impl<'a> Scanner<'a> {
         let lines = || head.lines().filter(|line| !line.trim().is_empty()).take(SAMPLE);
         let texts = || vocabulary.presets.iter().filter_map(|preset| Some((preset, preset.text?)));
         let pattern = reader.pattern.clone().map(|pattern| (pattern, None)).or_else(|| {
-            let mut patterns = texts().map(|(preset, (pattern, _))| (Pattern::of_preset(pattern), Some(preset)));
+            let mut patterns = texts().map(|(preset, (pattern, _))| (Pattern::from_preset(pattern), Some(preset)));
             patterns.find(|(pattern, _)| lines().any(|line| pattern.matches(line)))
         });
-        let table = pattern.is_none().then(|| Table::of(head, vocabulary, &reader.renaming)).flatten();
+        let table = pattern.is_none().then(|| Table::new(head, vocabulary, &reader.renaming)).flatten();
         let is_record = |line: &&str| match (&pattern, &table) {
             (Some((pattern, _)), _) => pattern.matches(line),
             (_, Some(table)) => table.begins_with(line),
@@ -151,7 +151,7 @@ impl<'a> Scanner<'a> {
                 .rsplit_once('\n')
                 .and_then(|(whole, _)| whole.lines().take(SAMPLE).map(pairs).filter(|pairs| *pairs > 2).min())
                 .unwrap_or(0),
-            signs: texts().map(|(_, (_, sign))| Pattern::of_preset(sign)).collect(),
+            signs: texts().map(|(_, (_, sign))| Pattern::from_preset(sign)).collect(),
             beginning: State { is_wrapped: wrapped.is_some(), ..State::default() },
             date_order: DateOrder::declared(&reader.renaming).or_else(|| DateOrder::shown_in(head)),
             wrapper,
@@ -203,7 +203,7 @@ fn first_records<'t>(
     vocabulary: &Vocabulary,
     reader: &'t Reader,
 ) -> Vec<Vec<&'t str>> {
-    let objects = lines.filter_map(|line| FirstObject::of(&line[line.find('{')?..], &reader.renaming));
+    let objects = lines.filter_map(|line| FirstObject::new(&line[line.find('{')?..], &reader.renaming));
     let shapes: BTreeSet<_> = objects.filter(|object| object.is_whole).map(|object| object.names).collect();
     shapes.into_iter().filter(|names| (vocabulary.is_record)(names)).collect()
 }

@@ -36,7 +36,7 @@ const LINES: usize = 30;
 
 impl Table {
     /// Finds the header of a table that has the columns of records.
-    pub(crate) fn of(head: &str, vocabulary: &Vocabulary, renaming: &Renaming) -> Option<Table> {
+    pub(crate) fn new(head: &str, vocabulary: &Vocabulary, renaming: &Renaming) -> Option<Table> {
         let fits = |table: &Table| {
             let fields = table.names.iter().map(|name| Named::new(name, Cell::bare(""))).collect();
             let mut header = Record { fields, source: "", preset: None, at: 0, line: 0 };

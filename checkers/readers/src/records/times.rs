@@ -27,7 +27,7 @@ pub(crate) enum Timestamp {
 
 impl Timestamp {
     /// Parses a date or a number, whose unit in nanoseconds may be known.
-    pub(crate) fn of(text: &str, unit: Option<u64>) -> Option<Timestamp> {
+    pub(crate) fn new(text: &str, unit: Option<u64>) -> Option<Timestamp> {
         if let Ok(whole) = text.parse::<u64>() {
             return unit.map_or(Some(Timestamp::Whole(whole)), |unit| whole.checked_mul(unit).map(Timestamp::Exact));
         }
@@ -86,7 +86,7 @@ impl Times {
 
     /// Parses the text of a field with these names, in the source and after renaming.
     pub(crate) fn parse(&mut self, text: &str, unit: Option<u64>, [old, new]: [&str; 2]) -> Option<Timestamp> {
-        let moment = Timestamp::of(text, unit)?;
+        let moment = Timestamp::new(text, unit)?;
         match moment {
             Timestamp::Whole(_) | Timestamp::Fraction(_) => return Some(self.without_unit(moment, [old, new])),
             Timestamp::Exact(time) if time < 24 * 3_600 * SECOND && text.contains(':') && moment::lacks_date(text) => {

@@ -142,7 +142,7 @@ impl Requests {
             let trigger = self.trigger.iter().filter(move |(is, _)| *is == begins);
             trigger.map(|(_, time)| self.times.nanoseconds(*time))
         };
-        let trigger = Trigger::of_faults(times(true), times(false));
+        let trigger = Trigger::for_faults(times(true), times(false));
         let (attempts, lines) = attempts.into_iter().unzip();
         Ok(RequestLog {
             attempts,

@@ -81,7 +81,7 @@ impl Field {
         matches!(self, Start | End | Time | Duration | Deadline | Timeout | WorkBegan | Queued)
     }
 
-    fn of(name: &str) -> Option<Field> {
+    fn from_name(name: &str) -> Option<Field> {
         <Field as records::Field>::named(name).map(|meaning| meaning.field)
     }
 }
@@ -144,20 +144,22 @@ impl records::Field for Field {
 }
 
 fn is_request(names: &[&str]) -> bool {
-    let fields = || names.iter().filter_map(|name| Field::of(name));
+    let fields = || names.iter().filter_map(|name| Field::from_name(name));
     fields().any(|field| matches!(field, Field::Start | Field::End | Field::Time)) && fields().count() >= 2
 }
 
 pub(super) static VOCABULARY: Vocabulary = Vocabulary {
-    is_field: |name| Field::of(name).is_some(),
-    is_time: |name| Field::of(name).is_some_and(Field::is_time),
+    is_field: |name| Field::from_name(name).is_some(),
+    is_time: |name| Field::from_name(name).is_some_and(Field::is_time),
     is_word: |word| {
         matches!(word, "200" | "429" | "500" | "502" | "503" | "504" | "ok" | "failed" | "timed-out" | "refused")
     },
     is_header: is_request,
     is_record: |names| {
         is_request(names)
-            && names.iter().any(|name| matches!(Field::of(name), Some(Field::Outcome | Field::Status | Field::Error)))
+            && names
+                .iter()
+                .any(|name| matches!(Field::from_name(name), Some(Field::Outcome | Field::Status | Field::Error)))
     },
     presets: &OF_REQUESTS,
     is_ordered_by_time: true,

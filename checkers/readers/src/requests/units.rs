@@ -25,7 +25,7 @@ const MIN_FOR_RATE: usize = 20;
 const CLEAR: f64 = 1.5;
 
 impl Evidence {
-    fn of(all: &[Request]) -> Evidence {
+    fn new(all: &[Request]) -> Evidence {
         let took = |record: &Request| Some((record.end?.plain()? - record.start?.plain()?).abs());
         let took: Vec<f64> = all.iter().filter_map(took).filter(|took| *took > 0.0).collect();
         let times = || all.iter().filter_map(|record| record.start.or(record.end)?.plain());
@@ -66,7 +66,7 @@ impl Requests {
         {
             return Ok(unit);
         }
-        let evidence = Evidence::of(&self.all);
+        let evidence = Evidence::new(&self.all);
         let mut units = UNITS.map(|(unit, ending)| (evidence.distance(unit), unit, ending));
         units.sort_by(|(one, ..), (other, ..)| one.total_cmp(other));
         let [(least, unit, ending), (next, other_unit, other), ..] = units;

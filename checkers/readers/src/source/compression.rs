@@ -13,7 +13,7 @@ use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 pub fn decompressed<'s>(mut source: impl Read + Send + 's) -> io::Result<Box<dyn Read + Send + 's>> {
     let mut magic = Vec::with_capacity(4);
     source.by_ref().take(4).read_to_end(&mut magic)?;
-    let kind = Compression::of(&magic);
+    let kind = Compression::new(&magic);
     let source = Cursor::new(magic).chain(source);
     Ok(match kind {
         Compression::None => Box::new(source),
@@ -49,7 +49,7 @@ enum Compression {
 }
 
 impl Compression {
-    fn of(magic: &[u8]) -> Compression {
+    fn new(magic: &[u8]) -> Compression {
         match magic {
             [0x1f, 0x8b, ..] => Compression::Gzip,
             [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18] => Compression::Zstd,

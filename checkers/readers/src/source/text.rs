@@ -32,7 +32,7 @@ pub(crate) const HEAD: usize = 64 << 10;
 const UTF_8_MARK: &[u8] = "\u{feff}".as_bytes();
 
 impl<'s> Text<'s> {
-    pub(crate) fn of(source: &'s mut (dyn Read + Send)) -> io::Result<Text<'s>> {
+    pub(crate) fn new(source: &'s mut (dyn Read + Send)) -> io::Result<Text<'s>> {
         let mut text = Text::begun(decompressed(source)?)?;
         if text.head.starts_with(UTF_8_MARK) {
             text.head.drain(..UTF_8_MARK.len());

@@ -36,7 +36,7 @@ pub(in crate::causal) struct Steps {
 
 impl Steps {
     /// Returns `None` for transactions. `initial` is the id of the initial value among the accesses.
-    pub(crate) fn of(history: &History, accesses: &Accesses, initial: u32) -> Option<Steps> {
+    pub(crate) fn new(history: &History, accesses: &Accesses, initial: u32) -> Option<Steps> {
         if accesses.transactions {
             return None;
         }

@@ -36,7 +36,7 @@ struct Read<'h> {
 }
 
 impl<'h> Observations<'h> {
-    pub(crate) fn of(history: &'h History) -> Observations<'h> {
+    pub(crate) fn new(history: &'h History) -> Observations<'h> {
         let (mut elements, mut appended) = (Vec::<Element<'h>>::new(), Vec::new());
         let mut numbers: FxHashMap<&Value, FxHashMap<&Value, usize>> = FxHashMap::default();
         for operation in history.operations() {

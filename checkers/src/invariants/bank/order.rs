@@ -58,7 +58,7 @@ const REDUCED: usize = 36;
 
 /// Returns the anomaly in the reads of a bank, or an error with the reason if the search gave up.
 pub(super) fn judge(object: &Object<'_>) -> Result<Option<Anomaly>, String> {
-    let ledger = Ledger::of(object)?;
+    let ledger = Ledger::new(object)?;
 
     let has_order = |breadth| matches!(Search::new(&ledger.steps, breadth).run(ledger.opening), SearchResult::Order);
     if most_pending(&ledger.steps) > MANY_PENDING && FEW_UNKNOWN.into_iter().map(Breadth::FewUnknown).any(has_order) {
@@ -139,13 +139,13 @@ impl<'a> Factors<'a> {
         let Value::Map(parts) = argument else { return None };
         let part = |name: &str| parts.iter().find(|(key, _)| *key == Value::text(name)).map(|(_, value)| value);
         let Value::Int(amount) = part("amount")? else { return None };
-        let (from, to) = (Account::of(part("from")?), Account::of(part("to")?));
+        let (from, to) = (Account::new(part("from")?), Account::new(part("to")?));
         Some(self.times(to, *amount).wrapping_sub(self.times(from, *amount)))
     }
 }
 
 impl<'a> Ledger<'a> {
-    fn of(object: &Object<'a>) -> Result<Ledger<'a>, String> {
+    fn new(object: &Object<'a>) -> Result<Ledger<'a>, String> {
         let mut factors = Factors::default();
         let mut ledger = Ledger { steps: Vec::new(), opening: None, opened: None };
         for &operation in object.operations.iter().filter(|operation| operation.outcome() != Outcome::Fail) {

@@ -30,7 +30,7 @@ pub(super) enum Cycle<'a> {
 
 /// Returns the first cycle, if there is one; closed ones take precedence.
 pub(super) fn find<'a>(operations: &[Operation<'a>], log: &Log<'a>, is_timed: bool) -> Option<Cycle<'a>> {
-    let readers = Readers::of(operations, log);
+    let readers = Readers::new(operations, log);
     let by_row = |rows: Vec<u32>| rows.into_iter().map(|row| operations[row as usize]).collect();
     let (order, in_cycle) = readers.in_order();
     if let Some(row) = in_cycle {
@@ -40,7 +40,7 @@ pub(super) fn find<'a>(operations: &[Operation<'a>], log: &Log<'a>, is_timed: bo
 }
 
 impl Readers {
-    fn of(operations: &[Operation<'_>], log: &Log<'_>) -> Readers {
+    fn new(operations: &[Operation<'_>], log: &Log<'_>) -> Readers {
         let rows: FxHashMap<OperationId, u32> = operations.iter().map(|operation| operation.id()).zip(0..).collect();
         let mut readers =
             Readers { of: vec![Vec::new(); operations.len()], senders: vec![Vec::new(); operations.len()] };

@@ -85,7 +85,7 @@ pub(super) struct Log<'a> {
 }
 
 impl<'a> Log<'a> {
-    pub(crate) fn of(operations: &[Operation<'a>]) -> Log<'a> {
+    pub(crate) fn new(operations: &[Operation<'a>]) -> Log<'a> {
         let mut log = Log::default();
         for &by in operations {
             for sent in sends(by) {
@@ -265,7 +265,7 @@ pub(super) struct Jumps<'a> {
 }
 
 impl<'a> Jumps<'a> {
-    pub(crate) fn of(log: &Log<'a>) -> Jumps<'a> {
+    pub(crate) fn new(log: &Log<'a>) -> Jumps<'a> {
         let mut known = log.seen.clone();
         known.sort_by_key(|one| (one.log, one.offset));
         known.dedup_by_key(|one| (one.log, one.offset));

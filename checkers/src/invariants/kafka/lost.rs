@@ -56,7 +56,7 @@ struct Read<'a> {
 }
 
 impl<'a> Read<'a> {
-    fn of(log: &Log<'a>) -> Read<'a> {
+    fn new(log: &Log<'a>) -> Read<'a> {
         let mut read =
             Read { messages: FxHashSet::default(), furthest: FxHashMap::default(), newest: FxHashMap::default() };
         for one in log.polled().filter(|one| one.by.outcome() != Outcome::Fail) {
@@ -87,7 +87,7 @@ pub(super) fn find<'a>(
     jumps: &Jumps<'a>,
     is_timed: bool,
 ) -> (Vec<LostMessage<'a>>, Doubts) {
-    let read = Read::of(log);
+    let read = Read::new(log);
     let mut places: FxHashMap<Message<'a>, Seen<'a>> = FxHashMap::default();
     for one in &log.seen {
         places.entry((one.log, one.value)).or_insert(*one);

@@ -90,7 +90,7 @@ struct Side {
 }
 
 impl Side {
-    fn of(mut all: Vec<Timed>) -> Side {
+    fn new(mut all: Vec<Timed>) -> Side {
         all.sort_unstable_by_key(|operation| operation.completed);
         let mut by_invocation: Vec<u32> = (0..all.len() as u32).collect();
         by_invocation.sort_unstable_by_key(|&at| all[at as usize].invoked);
@@ -177,7 +177,7 @@ struct Visit<S> {
 impl Queue {
     /// Prepares the operations up to an event. Those that are not bound may have happened or not, and an unbound take
     /// may have taken any value.
-    pub(crate) fn of(
+    pub(crate) fn new(
         history: &History,
         operations: &[OperationId],
         until: EventPosition,
@@ -213,7 +213,7 @@ impl Queue {
                 (false, true) => unknown.push(timed.invoked),
             }
         }
-        Queue { puts: Side::of(puts), takes: Side::of(takes), empties: Side::of(empties), unknown, optional }
+        Queue { puts: Side::new(puts), takes: Side::new(takes), empties: Side::new(empties), unknown, optional }
     }
 
     /// Looks for a legal order.

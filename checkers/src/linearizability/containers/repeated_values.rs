@@ -47,8 +47,8 @@ pub(super) fn judge(
     let decide = |part: &Part<'_>, budget: &Budget| {
         let is_bound = |id| part.is_bound(id);
         match is_fifo {
-            true => Queue::of(history, part.operations, part.until, is_bound).search(budget),
-            false => Bag::of(history, part.operations, part.until, is_bound).search(budget),
+            true => Queue::new(history, part.operations, part.until, is_bound).search(budget),
+            false => Bag::new(history, part.operations, part.until, is_bound).search(budget),
         }
     };
     let all = &object.operations;
@@ -59,7 +59,7 @@ pub(super) fn judge(
         Some(Decision::Illegal { operations, .. }) => operations.len() <= fewer,
         _ => false,
     };
-    let illegal = |decision| Finding::of(history, decision);
+    let illegal = |decision| Finding::new(history, decision);
     if proves_with(&counted, if is_fifo { FEW } else { usize::MAX }) {
         return counted.map_or(Finding::Legal, illegal);
     }

@@ -85,7 +85,7 @@ impl Configuration {
 
 impl Bag {
     /// Prepares the operations up to an event. Those that are not bound may have happened or not.
-    pub(crate) fn of(
+    pub(crate) fn new(
         history: &History,
         operations: &[OperationId],
         until: EventPosition,

@@ -31,7 +31,7 @@ const WINDOW: usize = u64::BITS as usize;
 /// For each list of answered calls: true if they have a legal order.
 pub(super) fn have_orders(partitions: &[Vec<Call>], answers: &mut Answers) -> Vec<bool> {
     let mut have_orders = vec![false; partitions.len()];
-    let mut scouts = Vec::from_iter(partitions.iter().map(|calls| Scout::of(calls)).enumerate());
+    let mut scouts = Vec::from_iter(partitions.iter().map(|calls| Scout::new(calls)).enumerate());
 
     let mut steps = Vec::new();
     while !scouts.is_empty() && answers.may_ask() {
@@ -67,7 +67,7 @@ struct Ranked {
 }
 
 impl Scout<'_> {
-    fn of(calls: &[Call]) -> Scout<'_> {
+    fn new(calls: &[Call]) -> Scout<'_> {
         let queue = BinaryHeap::from([Ranked::default()]);
         Scout { calls, queue, chosen: Vec::new(), seen: FxHashSet::default(), longest: 0, credit: MAX_CREDIT }
     }

@@ -77,7 +77,7 @@ struct Chain<'a> {
 
 impl Blocks {
     /// Decides the bound operations, or all operations if `bound` is `None`.
-    pub(crate) fn of(string: &GrowingString<'_>, pieces: &Pieces<'_>, bound: Option<&[OperationId]>) -> Judgement {
+    pub(crate) fn judge(string: &GrowingString<'_>, pieces: &Pieces<'_>, bound: Option<&[OperationId]>) -> Judgement {
         let is_bound = |id: OperationId| bound.is_none_or(|bound| bound.binary_search(&id).is_ok());
         let nothing = Node { before: NONE, next: NONE, get: NONE, witness: NONE };
         let mut blocks = Blocks { nodes: vec![nothing], places: vec![NONE; string.changes.len()] };

@@ -82,7 +82,7 @@ struct Reached {
 }
 
 impl<'a> Pieces<'a> {
-    pub(crate) fn of(changes: &[Change<'a>]) -> Pieces<'a> {
+    pub(crate) fn from_changes(changes: &[Change<'a>]) -> Pieces<'a> {
         let mut sorted: Vec<(&'a str, u32)> = Vec::with_capacity(changes.len());
         sorted.extend(changes.iter().enumerate().map(|(at, change)| (change.text, at as u32)));
         sorted.sort_unstable();
@@ -233,7 +233,7 @@ mod tests {
         };
         let puts = puts.iter().map(|text| (*text, true));
         let changes: Vec<Change<'a>> = puts.chain(appends.iter().map(|text| (*text, false))).map(change).collect();
-        Pieces::of(&changes)
+        Pieces::from_changes(&changes)
     }
 
     fn split(pieces: &Pieces<'_>, shown: &str) -> String {

@@ -51,7 +51,7 @@ const UNSEEN_STATE: State = 1;
 
 impl<'a> Prefixes<'a> {
     /// Returns the operations as calls, and the automaton that interprets them.
-    pub(crate) fn of(string: &GrowingString<'a>) -> (Vec<Call>, Prefixes<'a>) {
+    pub(crate) fn new(string: &GrowingString<'a>) -> (Vec<Call>, Prefixes<'a>) {
         let mut shown = string.shown.clone();
         shown.sort_unstable();
         let nothing = Prefix { from: 0, to: shown.len() as u32, bytes: 0 };

@@ -15,7 +15,7 @@ pub(super) fn explain(
     blocks: &Blocks,
     violation: Violation,
 ) -> Anomaly {
-    let find = |bound: &[OperationId]| match Blocks::of(string, pieces, Some(bound)) {
+    let find = |bound: &[OperationId]| match Blocks::judge(string, pieces, Some(bound)) {
         Judgement::Illegal(blocks, violation) => Some(units(blocks.witnesses(string, &violation))),
         Judgement::Legal | Judgement::Undecided => None,
     };
@@ -25,7 +25,7 @@ pub(super) fn explain(
     let Decision::Illegal { operations, .. } = reduce(first, &[], find) else {
         unreachable!("a reduced violation is still a violation");
     };
-    match Blocks::of(string, pieces, Some(&operations)) {
+    match Blocks::judge(string, pieces, Some(&operations)) {
         Judgement::Illegal(_, violation) => words::describe(string, pieces, &violation, operations),
         Judgement::Legal | Judgement::Undecided => words::describe(string, pieces, &violation, operations),
     }

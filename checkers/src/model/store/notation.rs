@@ -27,7 +27,7 @@ pub(super) fn has_one_key(function: &str) -> bool {
 struct Parts<'a>(Vec<(&'a str, &'a Value)>);
 
 impl<'a> Parts<'a> {
-    fn of_map(value: &'a Value) -> Option<Parts<'a>> {
+    fn from_map(value: &'a Value) -> Option<Parts<'a>> {
         let Value::Map(fields) = value else { return None };
         let named =
             fields.iter().map(|(name, value)| if let Value::Text(name) = name { Some((&**name, value)) } else { None });
@@ -35,8 +35,8 @@ impl<'a> Parts<'a> {
     }
 
     /// A map with one of these names has parts. Anything else is the part `value`.
-    fn of(value: &'a Value, names: &[&str]) -> Parts<'a> {
-        let parts = Parts::of_map(value).filter(|parts| parts.0.iter().any(|(name, _)| names.contains(name)));
+    fn new(value: &'a Value, names: &[&str]) -> Parts<'a> {
+        let parts = Parts::from_map(value).filter(|parts| parts.0.iter().any(|(name, _)| names.contains(name)));
         parts.unwrap_or_else(|| Parts(vec![("value", value)]))
     }
 
@@ -97,7 +97,7 @@ pub(super) struct Notation<'h> {
 }
 
 impl<'h> Notation<'h> {
-    pub(crate) fn of(history: &'h History) -> Notation<'h> {
+    pub(crate) fn new(history: &'h History) -> Notation<'h> {
         let mut documents = FxHashSet::default();
         for operation in history.operations().filter(|one| matches!(one.argument(), Value::List(_) | Value::Map(_))) {
             documents.extend(written_by(operation).into_iter().filter(|value| matches!(value, Value::Map(_))));
@@ -163,7 +163,7 @@ impl<'h> Notation<'h> {
             Value::Map(_) if matches!(function, Function::Scan | Function::GetMany) && !wraps_entries(result) => {
                 Parts(vec![("value", result)])
             }
-            _ => Parts::of(result, STORE_ANSWERS),
+            _ => Parts::new(result, STORE_ANSWERS),
         }
     }
 
@@ -213,7 +213,7 @@ impl<'h> Notation<'h> {
         };
 
         for (nth, step) in steps.iter().enumerate() {
-            let mut parts = Parts::of_map(step).unwrap_or_default();
+            let mut parts = Parts::from_map(step).unwrap_or_default();
             let (Some(Value::Text(name)), Some(key)) =
                 (parts.take("f").or_else(|| parts.take("op")), parts.take("key"))
             else {
@@ -244,7 +244,7 @@ impl<'h> Notation<'h> {
     }
 
     fn scan(&self, argument: &Value, found: &Value) -> Result<Scan, String> {
-        let mut parts = Parts::of(argument, &OF_SCANS);
+        let mut parts = Parts::new(argument, &OF_SCANS);
         let [from, to, through] = ["from", "to", "through"].map(|name| parts.filled(name).map(|key| self.key(key)));
         // No key is less than "\0", so etcd uses it for a range without an end.
         let to = to.filter(|to| **to != Value::text("\0"));
@@ -274,7 +274,7 @@ impl<'h> Notation<'h> {
     fn entries(&self, found: &Value) -> Result<Vec<(Word, Seen)>, String> {
         let pair =
             |key: &Value, value: &Value| Ok((self.key(key), read(self.answer(Function::Get, &Value::Nil, value))?));
-        let item = |item: &Value| match (item.as_pair(), Parts::of_map(item)) {
+        let item = |item: &Value| match (item.as_pair(), Parts::from_map(item)) {
             (Some((key, value)), _) => pair(key, value),
             (_, Some(mut parts)) => {
                 let key = self.key(parts.take("key").ok_or("expected a `key` in each entry")?);
@@ -310,7 +310,7 @@ fn written_by(operation: Operation<'_>) -> Vec<&Value> {
         (Some(Function::Cas), pair) if let Some((_, new)) = pair.as_pair() => vec![new],
         (Some(Function::PutMany), Value::Map(entries)) => entries.iter().map(|(_, value)| value).collect(),
         (Some(Function::Batch), Value::List(steps)) => {
-            steps.iter().filter_map(|step| Parts::of_map(step)?.take("value")).collect()
+            steps.iter().filter_map(|step| Parts::from_map(step)?.take("value")).collect()
         }
         (_, argument) => Vec::from_iter(argument_parts(argument).take("value")),
     }
@@ -318,7 +318,7 @@ fn written_by(operation: Operation<'_>) -> Vec<&Value> {
 
 fn wraps_entries(answer: &Value) -> bool {
     matches!(
-        Parts::of_map(answer).and_then(|mut parts| parts.take("value")),
+        Parts::from_map(answer).and_then(|mut parts| parts.take("value")),
         Some(Value::List(_) | Value::Map(_) | Value::Nil)
     )
 }
@@ -329,7 +329,7 @@ fn function_named(name: &str) -> Result<Function, String> {
 
 /// A document may have a field `value` too, so it takes a condition to show that an argument has parts.
 fn argument_parts(argument: &Value) -> Parts<'_> {
-    Parts::of(argument, STORE_CONDITIONS)
+    Parts::new(argument, STORE_CONDITIONS)
 }
 
 fn read(mut answer: Parts<'_>) -> Result<Seen, String> {

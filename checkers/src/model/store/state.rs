@@ -306,7 +306,7 @@ impl Step<'_> {
 }
 
 impl Entry {
-    pub(crate) fn of(seen: &Seen) -> Option<Entry> {
+    pub(crate) fn from_seen(seen: &Seen) -> Option<Entry> {
         let tags = seen.tags.clone().map(|tag| tag.map(|tag| [tag].into()));
         Some(Entry { value: seen.value.clone()?, tags, floors: Default::default(), lease: None })
     }

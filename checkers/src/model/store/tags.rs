@@ -65,7 +65,7 @@ pub(crate) struct Tags {
 }
 
 impl Tags {
-    pub(super) fn of(requests: &mut [Request]) -> Result<Tags, Refusal> {
+    pub(super) fn new(requests: &mut [Request]) -> Result<Tags, Refusal> {
         let is_used = |tag: &Tag| requests.iter().flat_map(Request::observations).any(|one| one.1.tag(*tag).is_some());
         let mut tags = Tags { used: Tag::ALL.into_iter().filter(is_used).collect(), ..Tags::default() };
         if tags.used.is_empty() {

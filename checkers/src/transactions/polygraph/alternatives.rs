@@ -62,7 +62,7 @@ pub(super) fn explain(
     for choices in &all {
         let (saturation, end) = search.after(choices);
         let End::Contradiction(contradiction) = end else { return unreduced(original.to_vec()) };
-        let found = Proof::of(&saturation, &contradiction).explain(explainer, original);
+        let found = Proof::new(&saturation, &contradiction).explain(explainer, original);
         let condition: Vec<String> = choices.iter().map(assumed).collect();
         let condition = condition.join(", and ");
         anomaly.why.push(format!("if {condition}: {}", found.why.join("; ")));
@@ -86,7 +86,7 @@ struct Alternatives<'a, 'p> {
 impl<'a> Alternatives<'a, '_> {
     /// Infers what follows from a sequence of choices.
     fn after(&self, choices: &[Choice]) -> (Saturation<'a>, End) {
-        let mut saturation = Saturation::of(self.problem);
+        let mut saturation = Saturation::new(self.problem);
         let mut end = saturation.run(self.allowance);
         for &choice in choices {
             if !matches!(end, End::Fixpoint) {

@@ -41,7 +41,7 @@ pub(super) struct Choices<'a, 's> {
 impl<'a, 's> Choices<'a, 's> {
     /// Collects the choices that are open after a saturation with this `reach`. Fails with the reason if they exceed
     /// the allowance: with repeated values, their number is cubic.
-    pub(crate) fn of(
+    pub(crate) fn new(
         saturation: &'a Saturation<'s>,
         reach: &'a Reach,
         allowance: &Allowance,
@@ -114,7 +114,7 @@ impl<'a, 's> Choices<'a, 's> {
         let solver = &mut self.solver;
         let variable = *self.pairs.entry(name).or_insert_with(|| solver.variable(None));
         for (first, second) in [(one, other), (other, one)] {
-            let literal = Literal::of(variable, first == name.0);
+            let literal = Literal::new(variable, first == name.0);
             self.add_order(literal, pair.key, first, second);
         }
     }
@@ -150,7 +150,7 @@ impl<'a, 's> Choices<'a, 's> {
             self.solver.variable(Some(true));
         }
         let literals: Vec<Literal> =
-            (0..ambiguous.candidates.len() as u32).map(|at| Literal::of(first + at, true)).collect();
+            (0..ambiguous.candidates.len() as u32).map(|at| Literal::new(first + at, true)).collect();
         self.solver.clause(&literals);
         for (at, &one) in literals.iter().enumerate() {
             self.fit(allowance, at)?;
@@ -178,7 +178,7 @@ impl<'a, 's> Choices<'a, 's> {
                     Earlier::Known(true) => self.solver.edge(literal, from, to),
                     Earlier::Known(false) => {}
                     Earlier::If(order) => {
-                        let both = Literal::of(self.solver.variable(Some(false)), true);
+                        let both = Literal::new(self.solver.variable(Some(false)), true);
                         self.solver.edge(both, from, to);
                         self.solver.clause(&[!literal, !order, both]);
                     }
@@ -229,7 +229,7 @@ impl<'a, 's> Choices<'a, 's> {
     fn possible_sources(&self, read: u32) -> Vec<(Literal, u32)> {
         let place = self.saturation.ambiguous.binary_search_by_key(&read, |ambiguous| ambiguous.read);
         let (Ok(place), Some(&first)) = (place, self.sources.get(&read)) else { return Vec::new() };
-        let literals = (first..).map(|variable| Literal::of(variable, true));
+        let literals = (first..).map(|variable| Literal::new(variable, true));
         literals.zip(self.saturation.ambiguous[place].candidates.iter().copied()).collect()
     }
 
@@ -272,7 +272,7 @@ impl Check<'_, '_> {
         }
         let name = (one.min(other), one.max(other));
         if let Some(&variable) = self.pairs.get(&name) {
-            return Earlier::If(Literal::of(variable, one == name.0));
+            return Earlier::If(Literal::new(variable, one == name.0));
         }
         let of_key = &self.saturation.problem.versions.keys[key as usize];
         let known = of_key.place(one).zip(of_key.place(other)).and_then(|(one, other)| of_key.before(one, other));
@@ -287,7 +287,7 @@ impl Check<'_, '_> {
         }
         let first = *self.sources.get(&read)?;
         let at = self.saturation.ambiguous.binary_search_by_key(&read, |ambiguous| ambiguous.read).ok()?;
-        let literals = (first..).map(|variable| Literal::of(variable, true));
+        let literals = (first..).map(|variable| Literal::new(variable, true));
         let mut chosen = literals.zip(&self.saturation.ambiguous[at].candidates);
         let (literal, &source) = chosen.find(|(literal, _)| solver.of(*literal) == Some(true))?;
         Some((Some(literal), source))
@@ -310,13 +310,13 @@ impl Check<'_, '_> {
             .collect();
         let known = [problem.known, &fixed].concat();
         let fixed = Problem { versions: &versions, known: &known, ..*problem };
-        let mut saturation = Saturation::of(&fixed);
+        let mut saturation = Saturation::new(&fixed);
         let contradiction = match saturation.run(allowance) {
             End::Contradiction(contradiction) => contradiction,
             End::Fixpoint => return Ok(Vec::new()),
             End::GaveUp(_) => return Err(Late),
         };
-        let rows = Proof::of(&saturation, &contradiction).rows();
+        let rows = Proof::new(&saturation, &contradiction).rows();
         let all = || versions.reads().iter().zip(&chosen).filter_map(|(read, chosen)| Some((read.row, (*chosen)?.0?)));
         let mut wrong: Vec<Literal> =
             all().filter(|(row, _)| rows.binary_search(row).is_ok()).map(|(_, literal)| literal).collect();
@@ -334,7 +334,7 @@ impl Check<'_, '_> {
         allowance: &Allowance,
     ) -> Result<Vec<Vec<Literal>>, Late> {
         let (shape, versions) = (self.saturation.problem.shape, self.saturation.problem.versions);
-        let reach = Reach::of(&solver.order(), &solver.edges_now(known), allowance).map_err(|_| Late)?;
+        let reach = Reach::new(&solver.order(), &solver.edges_now(known), allowance).map_err(|_| Late)?;
         let mut wrong = Vec::new();
         for (at, read) in (0..).zip(versions.reads()) {
             if self.saturation.is_edge(read.row) {

@@ -40,7 +40,7 @@ struct Step {
 
 impl<'p, 's> Proof<'p, 's> {
     /// Prepares a proof. For a cycle, it uses the shortest one that a bounded search finds.
-    pub(crate) fn of(saturation: &'p Saturation<'s>, contradiction: &'p Contradiction) -> Proof<'p, 's> {
+    pub(crate) fn new(saturation: &'p Saturation<'s>, contradiction: &'p Contradiction) -> Proof<'p, 's> {
         let mut cycle = match contradiction {
             Contradiction::Cycle => shortest_cycle(saturation),
             _ => Vec::new(),

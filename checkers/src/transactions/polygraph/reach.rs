@@ -37,15 +37,15 @@ pub(super) struct Adjacency {
 impl Adjacency {
     /// The outgoing edges of each node.
     pub(crate) fn out(nodes: usize, edges: &[(u32, u32)]) -> Adjacency {
-        Adjacency::of(nodes, edges.iter().copied())
+        Adjacency::new(nodes, edges.iter().copied())
     }
 
     /// The incoming edges of each node.
     pub(crate) fn into(nodes: usize, edges: &[(u32, u32)]) -> Adjacency {
-        Adjacency::of(nodes, edges.iter().map(|&(from, to)| (to, from)))
+        Adjacency::new(nodes, edges.iter().map(|&(from, to)| (to, from)))
     }
 
-    fn of(nodes: usize, edges: impl Iterator<Item = (u32, u32)> + Clone) -> Adjacency {
+    fn new(nodes: usize, edges: impl Iterator<Item = (u32, u32)> + Clone) -> Adjacency {
         let mut first = vec![0_u32; nodes + 1];
         edges.clone().for_each(|(from, _)| first[from as usize + 1] += 1);
         for node in 0..nodes {
@@ -102,7 +102,7 @@ enum Rows {
 
 impl Reach {
     /// Computes reachability for some edges, given a topological order of all nodes.
-    pub(crate) fn of(order: &[u32], edges: &[(u32, u32)], allowance: &Allowance) -> Result<Reach, Failure> {
+    pub(crate) fn new(order: &[u32], edges: &[(u32, u32)], allowance: &Allowance) -> Result<Reach, Failure> {
         let into = Adjacency::into(order.len(), edges);
         let out = Adjacency::out(order.len(), edges);
         let leads_on: Vec<bool> = (0..order.len() as u32)
@@ -113,12 +113,12 @@ impl Reach {
             place[node as usize] = at;
         }
         let most = Bits::bytes(order.len()).min(allowance.bytes());
-        let rows = match Chains::of(order, &into, &leads_on, most, allowance)? {
+        let rows = match Chains::new(order, &into, &leads_on, most, allowance)? {
             Some(chains) => Rows::Chains(chains),
             None if Bits::bytes(order.len()) > allowance.bytes() => {
                 return Err(Failure::Memory(allowance.bytes()));
             }
-            None => Rows::Bits(Bits::of(order, &place, &into, allowance)?),
+            None => Rows::Bits(Bits::new(order, &place, &into, allowance)?),
         };
         Ok(Reach { place, rows, out, added: FxHashMap::default() })
     }
@@ -186,7 +186,7 @@ struct Chains {
 
 impl Chains {
     /// Returns `None` if the chains would take more memory than `bytes`.
-    fn of(
+    fn new(
         order: &[u32],
         into: &Adjacency,
         leads_on: &[bool],
@@ -277,7 +277,7 @@ impl Bits {
         (nodes as u64 / 64 + 2) * (nodes as u64) * 4 + 16 * nodes as u64
     }
 
-    fn of(order: &[u32], place: &[u32], into: &Adjacency, allowance: &Allowance) -> Result<Bits, Late> {
+    fn new(order: &[u32], place: &[u32], into: &Adjacency, allowance: &Allowance) -> Result<Bits, Late> {
         let mut begin = Vec::with_capacity(order.len() + 1);
         let mut length = 0;
         for at in 0..order.len() {

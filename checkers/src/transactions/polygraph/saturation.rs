@@ -93,7 +93,7 @@ impl From<Failure> for End {
 }
 
 impl<'a> Saturation<'a> {
-    pub(crate) fn of(problem: &'a Problem<'a>) -> Saturation<'a> {
+    pub(crate) fn new(problem: &'a Problem<'a>) -> Saturation<'a> {
         let (shape, versions) = (problem.shape, problem.versions);
         let mut all = Saturation {
             problem,
@@ -233,7 +233,7 @@ impl<'a> Saturation<'a> {
         if order.len() < self.nodes() {
             return Err(End::Contradiction(Contradiction::Cycle));
         }
-        Ok(Reach::of(&order, &self.edges, allowance)?)
+        Ok(Reach::new(&order, &self.edges, allowance)?)
     }
 
     fn check_all_pairs(&mut self, reach: &Reach, allowance: &Allowance) -> Result<(), End> {

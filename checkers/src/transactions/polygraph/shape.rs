@@ -87,7 +87,7 @@ pub(in crate::transactions) struct Shape {
 
 impl Shape {
     /// Returns the shape of a level, or `None` for levels that are decided by other means.
-    pub(crate) fn of(level: Level) -> Option<Shape> {
+    pub(crate) fn from_level(level: Level) -> Option<Shape> {
         let one = Shape {
             layout: Layout::One,
             is_free: false,

@@ -26,7 +26,7 @@ use acyclic_graph::AcyclicGraph;
 pub(super) struct Literal(u32);
 
 impl Literal {
-    pub(crate) fn of(variable: u32, is_true: bool) -> Literal {
+    pub(crate) fn new(variable: u32, is_true: bool) -> Literal {
         Literal(2 * variable + u32::from(!is_true))
     }
 
@@ -312,9 +312,9 @@ impl Solver {
             let first = self.edges_of(literal).first();
             first.is_none_or(|&(from, to)| self.graph.follows(from, to))
         };
-        let literal = Literal::of(variable, true);
+        let literal = Literal::new(variable, true);
         match self.prefers[variable as usize] {
-            Some(value) => Literal::of(variable, value),
+            Some(value) => Literal::new(variable, value),
             None if follows(literal) => literal,
             None => !literal,
         }

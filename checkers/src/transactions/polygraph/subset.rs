@@ -28,7 +28,7 @@ pub(super) struct Subset {
 
 impl Subset {
     /// Selects the given rows, which are sorted, with the guaranteed version orders among them.
-    pub(crate) fn of(
+    pub(crate) fn new(
         history: &History,
         versions: &Versions,
         rows: &[u32],
@@ -60,7 +60,7 @@ impl Subset {
     /// Removes one transaction.
     pub(crate) fn without(&self, place: usize) -> Subset {
         let kept: Vec<u32> = (0..self.rows.len() as u32).filter(|&at| at as usize != place).collect();
-        let less = Subset::of(&self.history, &self.versions, &kept, &self.guaranteed, self.time);
+        let less = Subset::new(&self.history, &self.versions, &kept, &self.guaranteed, self.time);
         Subset { rows: kept.iter().map(|&at| self.rows[at as usize]).collect(), ..less }
     }
 

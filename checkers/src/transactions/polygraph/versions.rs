@@ -91,7 +91,7 @@ impl Key {
 
 impl Versions {
     /// Collects the versions. They mean something only if every read from outside returned a committed, final write.
-    pub(crate) fn of(
+    pub(crate) fn new(
         history: &History,
         micro: &MicroOperations<'_>,
         workload: Workload,

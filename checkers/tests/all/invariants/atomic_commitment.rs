@@ -129,7 +129,7 @@ fn rules_match_their_definitions() {
     let mut seen: BTreeSet<&str> = BTreeSet::new();
     let mut invalid = 0;
     for seed in 0..histories() {
-        let trace = trace(&mut Chance::of(seed));
+        let trace = trace(&mut Chance::new(seed));
         let found = check(&trace);
         let told = || format!("seed {seed}: {found:?}\n{trace:#?}");
         for transaction in 0..2 {
@@ -164,7 +164,7 @@ fn rules_match_their_definitions() {
 #[test]
 fn a_yes_vote_blocks_until_the_decision() {
     for seed in 0..histories() {
-        let trace = trace(&mut Chance::of(seed));
+        let trace = trace(&mut Chance::new(seed));
         let end = trace.last().map_or(0, |entry| entry.at);
         let mut expected = Vec::new();
         let mut decided = [0, 0];

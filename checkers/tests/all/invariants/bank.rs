@@ -189,7 +189,7 @@ fn linearizable_bank_matches_its_definition() {
     let options = Options { linearizable: true, negative_balances: true, ..Options::default() };
     let mut seen: BTreeSet<&str> = BTreeSet::new();
     for seed in 0..histories() {
-        let mut chance = Chance::of(seed);
+        let mut chance = Chance::new(seed);
         let mut ops = intervals(&mut chance);
         let is_opened = chance.one_in(2);
         for op in &mut ops {

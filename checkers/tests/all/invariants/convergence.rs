@@ -53,7 +53,7 @@ fn definition(ops: &[&Op], are_registers: bool, quiet: u32) -> Result<Option<&'s
 fn convergence_matches_its_definition() {
     let mut seen: BTreeSet<&str> = BTreeSet::new();
     for seed in 0..histories() {
-        let mut chance = Chance::of(seed);
+        let mut chance = Chance::new(seed);
         let mut ops = intervals(&mut chance);
         fill(&mut chance, &mut ops);
         let quiet = chance.below(6) as u32;
@@ -148,7 +148,7 @@ fn come_from_one_state(kind: Kind, answers: &[Value], changes: &[(usize, bool)])
 fn replicas_may_differ_only_by_uncertain_updates() {
     let mut seen: BTreeSet<(String, &str)> = BTreeSet::new();
     for seed in 0..histories() {
-        let mut chance = Chance::of(seed);
+        let mut chance = Chance::new(seed);
         let kind = [Kind::Set, Kind::Counter, Kind::Text][seed as usize % 3];
         let changes: Vec<(usize, bool)> = (0..1 + chance.below(4)).map(|at| (at, chance.one_in(2))).collect();
         // Every replica has all certain updates and some of the others. One in three has another error.

@@ -34,7 +34,7 @@ pub fn agrees_where_histories_are(
     let mut seen: BTreeSet<&'static str> = BTreeSet::new();
     let mut invalid = 0;
     for seed in 0..histories() {
-        let mut chance = Chance::of(seed);
+        let mut chance = Chance::new(seed);
         let mut ops = intervals(&mut chance);
         fill(&mut chance, &mut ops);
         let options = &options[seed as usize % options.len()];

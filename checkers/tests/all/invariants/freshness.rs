@@ -46,13 +46,13 @@ fn a_read_is_as_stale_as_the_first_write_that_it_misses() {
     let history = session(&[("write", number(1)), ("write", number(2)), ("write", number(3)), ("read", number(1))]);
     let read = history.operations().nth(3).unwrap();
 
-    let writes = Writes::of(&history);
+    let writes = Writes::new(&history);
     assert_eq!(writes.staleness(read), 3_000_000);
     assert_eq!(writes.lost(read.invoked()), Some(2));
     assert_eq!(writes.lost(read.invoked() + 1), None);
 
     let rule = Rule { name: "bounded", summary: "" };
-    let reads = Reads::of(&history);
+    let reads = Reads::new(&history);
     assert_eq!(*reads.first_too_stale(rule, 2).unwrap().earlier.argument(), number(2));
     assert!(reads.first_too_stale(rule, 3).is_none());
     assert!(reads.with_writes_before(1).first_too_stale(rule, 0).is_none());
@@ -61,7 +61,7 @@ fn a_read_is_as_stale_as_the_first_write_that_it_misses() {
 #[test]
 fn an_element_that_disappears_breaks_both_session_guarantees() {
     let history = session(&[("add", number(1)), ("read", set(&[1])), ("read", set(&[]))]);
-    let reads = Reads::of(&history);
+    let reads = Reads::new(&history);
 
     assert_eq!(reads.first_against_session(Level::ReadYourWrites).unwrap().name, "own-write-missed");
     assert_eq!(reads.first_against_session(Level::MonotonicReads).unwrap().name, "non-monotonic-read");
@@ -78,7 +78,7 @@ fn an_element_needs_those_that_its_writer_had_read() {
             (second_writer, "add", number(2)),
             (2, "read", set(last_read)),
         ]);
-        Reads::of(&history).first_missing_cause().map(|anomaly| (anomaly.name, anomaly.operations().len()))
+        Reads::new(&history).first_missing_cause().map(|anomaly| (anomaly.name, anomaly.operations().len()))
     };
 
     assert_eq!(missing_cause(1, &[2]), Some(("writes-follow-reads", 4)));

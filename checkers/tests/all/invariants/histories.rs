@@ -13,7 +13,7 @@ pub fn histories() -> u64 {
 pub struct Chance(Xoshiro256PlusPlus);
 
 impl Chance {
-    pub fn of(seed: u64) -> Chance {
+    pub fn new(seed: u64) -> Chance {
         Chance(Xoshiro256PlusPlus::seed_from_u64(seed))
     }
 

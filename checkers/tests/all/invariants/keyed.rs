@@ -50,7 +50,7 @@ fn alone(ops: &[Op], key: &Value) -> (Vec<Op>, Vec<u32>) {
 #[test]
 fn keys_are_checked_separately() {
     for seed in 0..histories() {
-        let mut chance = Chance::of(seed);
+        let mut chance = Chance::new(seed);
         let invariant = Invariant::ALL[chance.below(Invariant::ALL.len())];
         let mut ops = intervals(&mut chance);
         let keys = [number(7), Value::text("b")];
@@ -101,7 +101,7 @@ fn anomalies_name_their_key() {
     for invariant in Invariant::ALL {
         let mut named = 0;
         for seed in 0..300 {
-            let mut chance = Chance::of(seed);
+            let mut chance = Chance::new(seed);
             let mut ops = intervals(&mut chance);
             fill(invariant)(&mut chance, &mut ops);
             ops.iter_mut().for_each(|op| op.key = Some(Value::text("accounts-of-ann")));

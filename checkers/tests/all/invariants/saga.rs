@@ -97,7 +97,7 @@ fn sagas_match_their_definition() {
     let mut seen: BTreeSet<&str> = BTreeSet::new();
     let mut invalid = 0;
     for seed in 0..histories() {
-        let trace = trace(&mut Chance::of(seed));
+        let trace = trace(&mut Chance::new(seed));
         let found = check(&trace);
         let told = || format!("seed {seed}: {found:?}\n{trace:#?}");
         let (mut visible, mut taken_back) = (Vec::new(), Vec::new());

@@ -142,7 +142,7 @@ fn fate(ops: &[Op], element: &Value) -> Option<bool> {
 #[test]
 fn element_fates_match_their_definition() {
     for seed in 0..histories() {
-        let mut chance = Chance::of(seed);
+        let mut chance = Chance::new(seed);
         let mut ops = intervals(&mut chance);
         fill(&mut chance, &mut ops);
         let history = history(&ops);

@@ -224,7 +224,7 @@ fn server(invariant: Invariant) -> Box<dyn Server> {
 fn correct_objects_have_no_anomalies() {
     let mut valid = [0; Invariant::ALL.len()];
     for seed in 0..histories() {
-        let mut chance = Chance::of(seed);
+        let mut chance = Chance::new(seed);
         let which = chance.below(Invariant::ALL.len());
         let invariant = Invariant::ALL[which];
         let mut ops = intervals(&mut chance);

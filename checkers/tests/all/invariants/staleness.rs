@@ -62,7 +62,7 @@ fn staleness_limits_match_their_definition() {
 #[test]
 fn staleness_matches_its_definition() {
     for seed in 0..histories() {
-        let mut chance = Chance::of(seed);
+        let mut chance = Chance::new(seed);
         let mut ops = intervals(&mut chance);
         fill(&mut chance, &mut ops);
         let reads = ops.iter().filter(|op| op.is("read"));

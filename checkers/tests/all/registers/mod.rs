@@ -38,7 +38,7 @@ pub struct Mixture {
 
 impl Mixture {
     /// One register with reads and writes of distinct values.
-    pub const fn of(operations: usize, processes: usize) -> Mixture {
+    pub const fn new(operations: usize, processes: usize) -> Mixture {
         Mixture { operations, processes, keys: 1, values: None, writes: 50, cas: 0, info: 0, fail: 0, skewed: false }
     }
 }
@@ -47,7 +47,7 @@ impl Mixture {
 pub struct Chance(Xoshiro256PlusPlus);
 
 impl Chance {
-    pub fn of(seed: u64) -> Chance {
+    pub fn new(seed: u64) -> Chance {
         Chance(Xoshiro256PlusPlus::seed_from_u64(seed))
     }
 

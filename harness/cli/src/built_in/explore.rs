@@ -63,7 +63,7 @@ where
     F::Workload: Send + Sync,
     <F as System>::Client: Invoke<F::Workload>,
 {
-    Box::new(OfFamily::<F> { info: SystemInfo::of_family::<F>(), explores, family: std::marker::PhantomData })
+    Box::new(OfFamily::<F> { info: SystemInfo::for_family::<F>(), explores, family: std::marker::PhantomData })
 }
 
 /// Number of attempts to reproduce a counterexample. Random timeouts decide which node leads and for how long.

@@ -65,7 +65,7 @@ fn in_other_network(pairing: &Deployed<'_>, scenario: &Scenario, run: &JudgedRun
     let (name, other) = Network::ALL.into_iter().find(|(_, other)| *other != pairing.network()).unwrap_or_default();
     let pairing = pairing.clone().with_network(other);
     let again = pairing.run(pairing.draw(scenario, run.plan.seed)?)?;
-    let differs = Recorded::of(run).differs_from(&Recorded::of(&again));
+    let differs = Recorded::new(run).differs_from(&Recorded::new(&again));
     Ok(differs.map(|difference| format!("with --network {name}, {difference}")))
 }
 

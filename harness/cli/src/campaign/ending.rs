@@ -53,7 +53,7 @@ pub(crate) struct Ending<'a> {
 impl Ending<'_> {
     /// Writes the files and prints the summary.
     pub(crate) fn report(&self, json: bool) -> Result<Status, CliError> {
-        let summary = Summary::of(self);
+        let summary = Summary::new(self);
         let since = self.against.map(|earlier| earlier.differences(self.runs, &summary.causes));
         let is_unreached = |mark: &&String| summary.reach.get(mark.as_str()).is_none_or(|times| *times == 0);
         let unreached = self.marks.iter().filter(is_unreached).cloned().collect();
@@ -218,7 +218,7 @@ struct Summary<'a> {
 }
 
 impl<'a> Summary<'a> {
-    fn of(ending: &Ending<'a>) -> Summary<'a> {
+    fn new(ending: &Ending<'a>) -> Summary<'a> {
         let (tally, totals) = (ending.runs, ending.runs.totals());
         let mut causes: BTreeMap<String, usize> = BTreeMap::new();
         for (record, runs) in tally.weighted().filter(|(record, _)| record.verdict == VerdictWord::Invalid) {
@@ -253,7 +253,7 @@ impl<'a> Summary<'a> {
             (0, _) => VerdictWord::Unknown,
             _ => VerdictWord::Invalid,
         };
-        Status::of(self.kept.iter().map(KeptResult::verdict).fold(of_runs, VerdictWord::max))
+        Status::new(self.kept.iter().map(KeptResult::verdict).fold(of_runs, VerdictWord::max))
     }
 
     fn interruption(&self, is_saved: bool) -> Option<String> {

@@ -12,7 +12,7 @@ pub(super) struct Recording {
 }
 
 impl Recording {
-    pub(crate) fn of(file: &str, history: &History) -> Recording {
+    pub(crate) fn new(file: &str, history: &History) -> Recording {
         let processes = history.operations().map(|operation| operation.process()).collect::<BTreeSet<_>>();
         let processes = processes
             .into_iter()

@@ -82,7 +82,7 @@ impl FileResult {
     }
 
     pub(crate) fn status(&self) -> Status {
-        Status::of_file(self.checked.kind())
+        Status::for_file(self.checked.kind())
     }
 
     fn is_fingerprint(&self) -> bool {
@@ -113,7 +113,7 @@ impl FileResult {
             anomalies: verdict
                 .anomalies()
                 .iter()
-                .map(|a| AnomalyLine::of(a, consistency, &self.checked.history))
+                .map(|a| AnomalyLine::new(a, consistency, &self.checked.history))
                 .collect(),
             ruled_out: names(&fingerprint.ruled_out()),
             strongest: names(&fingerprint.strongest()),
@@ -176,7 +176,7 @@ impl FileResult {
             };
             lines.push(format!("  {returned} not recorded, and {were} not checked"));
         }
-        let figures = self.checked.answer.figures().iter().map(|(name, count)| match Measure::of_figure(name) {
+        let figures = self.checked.answer.figures().iter().map(|(name, count)| match Measure::from_figure(name) {
             Measure { name, unit: Unit::Nanoseconds, .. } => format!("{name} {:.3} s", *count as f64 / 1e9),
             _ => format!("{name} {count}"),
         });
@@ -368,7 +368,7 @@ struct AnomalyLine<'a> {
 }
 
 impl<'a> AnomalyLine<'a> {
-    fn of(anomaly: &'a Anomaly, consistency: &str, history: &History) -> AnomalyLine<'a> {
+    fn new(anomaly: &'a Anomaly, consistency: &str, history: &History) -> AnomalyLine<'a> {
         let proof = judge::proved(anomaly, consistency, true, history);
         AnomalyLine {
             name: anomaly.name,

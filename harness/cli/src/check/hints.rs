@@ -39,7 +39,7 @@ pub(super) fn hints(checked: &Checked, question: &Question) -> Vec<String> {
 fn initial_as_understood(history: &History, question: &Question) -> Option<String> {
     const SHOWN: usize = 3;
     let whole @ Value::Map(entries) = question.initial.as_ref()? else { return None };
-    if InitialByKey::of(history, question).is_none() {
+    if InitialByKey::new(history, question).is_none() {
         return Some(format!("--initial is taken as one value, {whole}, and not as a value for each key"));
     }
 

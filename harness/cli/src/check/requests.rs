@@ -66,7 +66,7 @@ pub(super) fn check(arguments: &CheckArguments, json: bool) -> Result<Option<Sta
             None => Ok(None),
         };
     }
-    judge_files(arguments, json, &Request::of(arguments)?).map(Some)
+    judge_files(arguments, json, &Request::new(arguments)?).map(Some)
 }
 
 /// The rules to judge, with their settings from the command line.
@@ -89,7 +89,7 @@ enum When {
 }
 
 impl Request {
-    fn of(arguments: &CheckArguments) -> Result<Request, CliError> {
+    fn new(arguments: &CheckArguments) -> Result<Request, CliError> {
         refuse_options(arguments, MODEL)?;
         let given = &arguments.requests;
         Ok(Request {

@@ -65,7 +65,7 @@ pub(super) fn judge_files(arguments: &CheckArguments, json: bool, rules: &impl R
                     true => text.lines().for_each(warn),
                     false => print(if json { results.json(file, begun.elapsed()) } else { text }),
                 }
-                Status::of_file(results.verdict())
+                Status::for_file(results.verdict())
             }
             Err(CliError(trouble)) => {
                 if json {
@@ -105,7 +105,7 @@ fn judge_file<R: Rules>(
         (account.incomplete_lines > 0)
             .then(|| "a last line was ignored: it has no line ending and may be incomplete".to_owned()),
     );
-    Ok(RuleResults { reading: Reading::of(account), ..results })
+    Ok(RuleResults { reading: Reading::new(account), ..results })
 }
 
 /// Refuses options that apply only to histories of operations.

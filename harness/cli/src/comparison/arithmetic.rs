@@ -36,7 +36,7 @@ struct Route {
 }
 
 impl<'a> Arithmetic<'a> {
-    pub(crate) fn of(
+    pub(crate) fn new(
         test: &'a LoadTest<'a>,
         placed: &Deployment,
         nodes: &[String],

@@ -157,7 +157,7 @@ impl Results<'_> {
             self.totals.draw_timeline(judged);
         }
 
-        samples.push(Sample::of(judged, test));
+        samples.push(Sample::new(judged, test));
     }
 
     pub(crate) fn paths(&self) -> Option<PathRecords> {
@@ -168,7 +168,7 @@ impl Results<'_> {
     pub(crate) fn finish(mut self) -> MeasuredMode {
         let blocking = self.tests.pop_if(|(test, _)| test.failure.hits_coordinator());
         let blocked = blocking.into_iter().flat_map(|(_, samples)| samples).filter_map(|sample| sample.blocked_ms);
-        let coordinator_blocks_ms = Figure::of(blocked.map(|time| time as f64));
+        let coordinator_blocks_ms = Figure::from_values(blocked.map(|time| time as f64));
 
         let promises = self.totals.promises;
         let mut record = self.totals.finish();

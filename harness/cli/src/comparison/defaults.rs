@@ -22,7 +22,7 @@ impl Row<'_> {
 /// The failures in which the modes of a table differ most. All get the same ones, but only locks have a lock server.
 pub(crate) fn failures(design: Design, table: &[Row<'_>], setting: &Setting) -> Vec<Failure> {
     let mut failures = match setting.regions {
-        Some(_) => Failure::of_regions(false, None, setting).unwrap_or_default(),
+        Some(_) => Failure::for_regions(false, None, setting).unwrap_or_default(),
         None => vec![Failure::Partition(None)],
     };
 
@@ -76,7 +76,7 @@ mod tests {
 
     #[test]
     fn a_lock_names_its_nodes_and_loses_its_server() {
-        let design = Design::of(Mechanism::Lock { server: "arbiter", resource: "printer" });
+        let design = Design::new(Mechanism::Lock { server: "arbiter", resource: "printer" });
         let expected = [Failure::Partition(None), Failure::Node(Target::Named("arbiter".to_owned())), Failure::Pause];
 
         assert_eq!(failures(design, &[], &Setting::new(4, 2, Default::default())), expected);

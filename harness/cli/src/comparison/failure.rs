@@ -179,7 +179,7 @@ impl Failure {
             },
             ("leader" | "follower" | "witness", None) => Failure::Node(Target::parse(Some(kind))),
             ("partition", None) if setting.regions.is_none() => Failure::Partition(None),
-            ("region" | "partition", target) => return Failure::of_regions(kind == "partition", target, setting),
+            ("region" | "partition", target) => return Failure::for_regions(kind == "partition", target, setting),
             ("slow-node", target) => Failure::SlowNode(Target::parse(target)),
             ("slow-sync" | "slow-disk", target) => Failure::SlowSync(Target::parse(target)),
             ("slow-leader", None) => Failure::SlowNode(Target::Leader),
@@ -196,7 +196,7 @@ impl Failure {
     }
 
     /// The loss of one region or of each, or their isolation.
-    pub(crate) fn of_regions(
+    pub(crate) fn for_regions(
         cuts_off: bool,
         target: Option<&str>,
         setting: &Setting,

@@ -24,7 +24,7 @@ pub(crate) struct Harm {
 }
 
 impl Harm {
-    pub(crate) fn of(strategy: Rollout) -> Harm {
+    pub(crate) fn new(strategy: Rollout) -> Harm {
         Harm { strategy, requests: 0, harmed: 0, gaps: Vec::new(), bad: Vec::new() }
     }
 

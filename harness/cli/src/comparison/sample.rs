@@ -48,7 +48,7 @@ pub(crate) struct Request {
 
 impl Request {
     /// The request of an operation, without its place and its staleness.
-    pub(crate) fn of(operation: Operation<'_>, steps_per_ms: u64) -> Option<Request> {
+    pub(crate) fn new(operation: Operation<'_>, steps_per_ms: u64) -> Option<Request> {
         let at = operation.invoked_at()?;
         let latency_us = answered(&operation).map(|end| true_microseconds(end - at, steps_per_ms));
         Some(Request {
@@ -96,26 +96,26 @@ fn lost(writes: &Writes, execution: &Execution) -> Option<usize> {
     let history = &execution.history;
     let before_probes = read_rounds::before_probes(history).and_then(|round| {
         let until_probes = history.restricted_to(|id| history.operation(id).invoked() < round.end);
-        Writes::of(&until_probes).lost(round.start)
+        Writes::new(&until_probes).lost(round.start)
     });
     writes.lost(execution.quiet?).max(before_probes)
 }
 
 impl Sample {
-    pub(crate) fn of(judged: &JudgedRun, test: &LoadTest<'_>) -> Sample {
+    pub(crate) fn new(judged: &JudgedRun, test: &LoadTest<'_>) -> Sample {
         let JudgedRun { plan, record, execution, .. } = judged;
         let deployment = &judged.plan.deployment;
         let minority = minority(plan, deployment);
         // The reads of orders return no values.
-        let writes = (test.load.requests != Requests::Orders).then(|| Writes::of(&execution.history));
+        let writes = (test.load.requests != Requests::Orders).then(|| Writes::new(&execution.history));
         let leader = leader(judged, test);
         let position = plan.nodes.iter().position(|node| Some(node.as_str()) == leader);
-        let arithmetic = Arithmetic::of(test, deployment, &plan.nodes, position.unwrap_or(0));
+        let arithmetic = Arithmetic::new(test, deployment, &plan.nodes, position.unwrap_or(0));
 
         let steps_per_ms = test.setting.steps_per_ms;
         let acceptances = orders::acceptances(execution);
         let request = |operation| {
-            let mut request = Request::of(operation, steps_per_ms)?;
+            let mut request = Request::new(operation, steps_per_ms)?;
             if let Some(accepted) = acceptances.get(&operation.index()) {
                 request.accepted_us = Some(true_microseconds(accepted - operation.invoked_at()?, steps_per_ms));
             }

@@ -74,7 +74,7 @@ impl Selection {
     fn figure(&self, value: impl Fn(&Request) -> Option<u64>, summary: impl Fn(&[u64]) -> f64) -> Option<Figure> {
         let plans: Vec<Vec<u64>> = self.plans.iter().map(|plan| sorted(plan.iter().filter_map(&value))).collect();
         let is_enough = plans.iter().map(Vec::len).sum::<usize>() >= MIN_REQUESTS;
-        Figure::of(plans.iter().filter(|values| is_enough && !values.is_empty()).map(|values| summary(values)))
+        Figure::from_values(plans.iter().filter(|values| is_enough && !values.is_empty()).map(|values| summary(values)))
     }
 
     /// The share of true among the requests for which `test` has an answer.
@@ -209,8 +209,9 @@ pub(crate) fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
     let region = |(at, name): (usize, &str)| all.only(|request| request.region == at).group(name);
     let side = |(is_minority, name)| all.only(|request| request.is_in_minority == is_minority).group(name);
     let sides = [(false, "majority"), (true, "minority")].into_iter();
-    let of_plans =
-        |count: &dyn Fn(&Sample) -> Option<u64>| Figure::of(samples.iter().filter_map(count).map(|count| count as f64));
+    let of_plans = |count: &dyn Fn(&Sample) -> Option<u64>| {
+        Figure::from_values(samples.iter().filter_map(count).map(|count| count as f64))
+    };
     let [reads, writes] = all.reads_and_writes();
     let has_outage = *failure != Failure::None && writes.all().count() >= MIN_REQUESTS;
     let outage = |sample: &Sample| {

@@ -98,7 +98,7 @@ impl Measured {
 
     /// Also measures the harm of a strategy for changing the version.
     pub fn during(self, rollout: Option<Rollout>) -> Measured {
-        Measured { harm: rollout.map(Harm::of), ..self }
+        Measured { harm: rollout.map(Harm::new), ..self }
     }
 
     /// Adds a run.
@@ -109,7 +109,7 @@ impl Measured {
         let first_fault = record.applied_faults.iter().filter_map(|fault| fault.began).min();
         let first_answer = execution.history.operations().filter_map(|operation| answered(&operation)).min();
         let calm = first_answer.unwrap_or(0)..first_fault.unwrap_or(record.phases.healed);
-        let requests = execution.history.operations().filter_map(|operation| Request::of(operation, 1));
+        let requests = execution.history.operations().filter_map(|operation| Request::new(operation, 1));
         self.calm.push(requests.filter(|request| calm.contains(&(request.at * MILLISECOND))).collect());
     }
 
@@ -129,7 +129,7 @@ impl Measured {
         }
         for (name, count) in &record.figures {
             let most = self.figures.entry(name.clone()).or_default().entry(plan.seed).or_default();
-            let is_time = Measure::of_figure(name).unit == Unit::Nanoseconds;
+            let is_time = Measure::from_figure(name).unit == Unit::Nanoseconds;
             *most = (*most).max(if is_time { count / self.steps_per_ms } else { *count });
         }
     }
@@ -147,7 +147,7 @@ impl Measured {
 
     /// Shows the lock holders or primaries of this run.
     pub(super) fn draw_timeline(&mut self, judged: &JudgedRun) {
-        let timeline = TimelineRecord::of(&judged.record, &judged.trace());
+        let timeline = TimelineRecord::new(&judged.record, &judged.trace());
         self.record.timeline = timeline.map(|timeline| timeline.in_true_time(self.steps_per_ms));
     }
 

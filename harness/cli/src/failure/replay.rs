@@ -94,7 +94,7 @@ fn replay_kept(file: &Path, pairing: &dyn Pairing, out: &Path, json: bool) -> Re
     let effort = kept::effort(parallel::cores());
     let result = files[0].run(&Accepting::new(pairing, &files), effort, &|run| kept::report(run, Some(out)));
     print(if json { json!({"schema": "shakedown/replay/1", "kept": result}).to_string() } else { result.text() });
-    Ok(Status::of(result.verdict()))
+    Ok(Status::new(result.verdict()))
 }
 
 /// Reports why the plan in `file` could not be run.
@@ -122,7 +122,7 @@ fn report_exact(
     // The plan alone does not say whether the failure needs all of its faults.
     let recorded = own.and_then(|folder| directory::read_record(folder).ok());
     let has_moved = recorded.as_ref().is_some_and(|recorded| recorded.environment() != judged.record.environment());
-    let recurrence = recorded.as_ref().and_then(|recorded| Recurrence::of(recorded, &judged.record));
+    let recurrence = recorded.as_ref().and_then(|recorded| Recurrence::new(recorded, &judged.record));
     let release = recorded.as_ref().map(|recorded| recorded.version.clone()).filter(|it| *it != judged.record.version);
     let allowed = recorded.as_ref().and_then(RunRecord::example);
     let example = allowed.and_then(|anomaly| examples::replay(judged.plan.clone(), &anomaly.breaks));
@@ -152,7 +152,7 @@ fn report_exact(
         }
     };
 
-    let status = if differs.is_some() { Status::Differs } else { Status::of(judged.record.verdict) };
+    let status = if differs.is_some() { Status::Differs } else { Status::new(judged.record.verdict) };
     if json {
         let identical = own.map(|_| differs.is_none());
         let record = serde_json::to_value(&judged.record)?;
@@ -217,7 +217,7 @@ enum Recurrence {
 
 impl Recurrence {
     /// The anomaly that clients see may change with the timing, so only its guarantee counts.
-    fn of(recorded: &RunRecord, replayed: &RunRecord) -> Option<Recurrence> {
+    fn new(recorded: &RunRecord, replayed: &RunRecord) -> Option<Recurrence> {
         let failure = recorded.anomalies.iter().find(|anomaly| anomaly.claimed && recorded.has_programs())?;
         let is_same = |other: &AnomalyRecord| {
             let are_seen = !other.operations.is_empty() && !failure.operations.is_empty();

@@ -32,7 +32,7 @@ pub(crate) fn turning_point(pairing: &dyn Pairing, failing: &JudgedRun, threads:
         return None;
     }
 
-    let failure = Failure::of(failing)?;
+    let failure = Failure::from_run(failing)?;
     let to = failure.shown_by(failing)?.at? / MILLISECOND;
     let plan = &failing.plan;
     let times = invocations(failing);

@@ -411,7 +411,7 @@ pub(crate) fn report_replay(
 ) -> Result<Status, CliError> {
     let _root = directory::prepare(out)?;
     let folder = run.save(out, &campaign::replay)?;
-    let status = Status::of(run.record.verdict);
+    let status = Status::new(run.record.verdict);
     if json {
         print(json!({"schema": "shakedown/replay/1", "identical": null, "run": run.record}));
         return Ok(status);

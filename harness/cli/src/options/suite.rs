@@ -50,7 +50,7 @@ struct Row {
 }
 
 impl ScenarioArguments {
-    fn of_row(row: Row, suite: &Path) -> ScenarioArguments {
+    fn for_row(row: Row, suite: &Path) -> ScenarioArguments {
         ScenarioArguments {
             system: row.system.map(|system| super::real::near(suite, system)),
             system_file: None,
@@ -76,7 +76,7 @@ impl ScenarioArguments {
 pub(crate) fn rows(file: &Path) -> Vec<ScenarioArguments> {
     let text = std::fs::read_to_string(file).unwrap_or_default();
     let rows = toml::from_str(text.trim_start_matches('\u{feff}')).map(|suite: Suite| suite.run).unwrap_or_default();
-    rows.into_iter().map(|row| ScenarioArguments::of_row(row.into_inner(), file)).collect()
+    rows.into_iter().map(|row| ScenarioArguments::for_row(row.into_inner(), file)).collect()
 }
 
 /// Reads a suite file. Returns the runs, and the seeds if the file sets them.
@@ -97,7 +97,7 @@ pub(crate) fn read<'a>(
     for row in suite.run {
         let line = line_at(row.span().start);
         let trouble = |error: &dyn std::fmt::Display| CliError(format!("{name}:{line}: {error}"));
-        let of_row = wanted(&ScenarioArguments::of_row(row.into_inner(), file), pairings)
+        let of_row = wanted(&ScenarioArguments::for_row(row.into_inner(), file), pairings)
             .map_err(|CliError(error)| trouble(&error))?;
         for (pairing, mut scenario) in of_row {
             scenario.place = Some(Place { file: path_in_repository(file), line: line as u32 });

@@ -21,7 +21,7 @@ pub enum Status {
 }
 
 impl Status {
-    pub(crate) fn of(verdict: VerdictWord) -> Status {
+    pub(crate) fn new(verdict: VerdictWord) -> Status {
         match verdict {
             VerdictWord::Valid => Status::Held,
             VerdictWord::Invalid => Status::Broken,
@@ -29,7 +29,7 @@ impl Status {
         }
     }
 
-    pub(crate) fn of_file(verdict: VerdictKind) -> Status {
+    pub(crate) fn for_file(verdict: VerdictKind) -> Status {
         match verdict {
             VerdictKind::Valid => Status::Held,
             VerdictKind::Invalid => Status::Broken,

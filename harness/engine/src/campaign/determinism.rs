@@ -23,7 +23,7 @@ pub struct Recorded {
 }
 
 impl Recorded {
-    pub fn of(judged: &JudgedRun) -> Recorded {
+    pub fn new(judged: &JudgedRun) -> Recorded {
         let mut history = Vec::new();
         write_json_lines(&judged.execution.history, &mut history).expect("writing to memory cannot fail");
         let history = String::from_utf8_lossy(&history).lines().map(str::to_owned).collect();
@@ -138,8 +138,8 @@ pub fn diagnose(
     elsewhere: impl FnOnce(&Path, &Path) -> io::Result<Command>,
 ) -> Result<Diagnosis, DiagnosisError> {
     let judged = pairing.run(plan.clone())?;
-    let first = Recorded::of(&judged);
-    if let Some(differs) = first.differs_from(&Recorded::of(&pairing.run(plan.clone())?)) {
+    let first = Recorded::new(&judged);
+    if let Some(differs) = first.differs_from(&Recorded::new(&pairing.run(plan.clone())?)) {
         return Ok(Diagnosis { judged, differs: Some(format!("run twice in one process, {differs}")) });
     }
     let folder = tempfile::tempdir()?;

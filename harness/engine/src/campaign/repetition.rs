@@ -54,6 +54,6 @@ impl JudgedRun {
         }
 
         let differs = self.record.events_hash != other.record.events_hash;
-        differs.then(|| Recorded::of(self).differs_from(&Recorded::of(other)).unwrap_or_default())
+        differs.then(|| Recorded::new(self).differs_from(&Recorded::new(other)).unwrap_or_default())
     }
 }

@@ -18,7 +18,7 @@ pub(super) struct TraceFolder {
 }
 
 impl TraceFolder {
-    pub(crate) fn of_run(directory: &Path, run: &str) -> Arc<dyn TraceStore> {
+    pub(crate) fn for_run(directory: &Path, run: &str) -> Arc<dyn TraceStore> {
         Arc::new(TraceFolder { directory: directory.to_owned(), run: run.to_owned() })
     }
 
@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn two_runs_of_a_plan_have_files_of_their_own_and_leave_none() {
         let directory = tempfile::tempdir().unwrap();
-        let store = TraceFolder::of_run(directory.path(), "run");
+        let store = TraceFolder::for_run(directory.path(), "run");
         let mut first = store.create().unwrap();
         let second = store.create().unwrap();
 

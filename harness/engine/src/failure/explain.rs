@@ -67,7 +67,7 @@ fn examine(
     let transactions = std::mem::take(&mut traffic.transactions);
     let explanation = Explanation { experiments, nearest, timings, transactions, ..explanation };
     let mut diagram =
-        Diagram::of(&failing.record, &failing.execution.history, &failing.described_trace(), &traffic, &explanation);
+        Diagram::new(&failing.record, &failing.execution.history, &failing.described_trace(), &traffic, &explanation);
     if let Some(diagram) = &mut diagram {
         diagram.add_source_lines(&|place| source_lines::at(place, &traffic.source_files).unwrap_or_default());
     }
@@ -132,14 +132,14 @@ impl JudgedRun {
         let Some(cause) = self.cause() else { return };
         let trace = self.trace();
         let explanation = Explanation::new(cause).with_names(&trace);
-        let diagram = Diagram::of(&self.record, &self.execution.history, &trace, traffic, &explanation);
+        let diagram = Diagram::new(&self.record, &self.execution.history, &trace, traffic, &explanation);
         self.set_explanation(Explanation { diagram, ..explanation });
     }
 
     /// Adds measurements to the page of a real run. Without a failure, the page shows the first `messages`.
     pub fn add_figures(&mut self, figures: Vec<(String, String)>, messages: &[Message]) {
         let of_pass = || Explanation {
-            diagram: Some(Diagram::of_messages(&self.execution.history, messages)),
+            diagram: Some(Diagram::for_messages(&self.execution.history, messages)),
             ..Explanation::new(Cause::default())
         };
         let explanation = self.explanation().cloned().unwrap_or_else(of_pass);
@@ -203,7 +203,7 @@ impl JudgedRun {
             record.anomalies.iter().find(|anomaly| anomaly.claimed && record.verdict == VerdictWord::Invalid)?;
         let (trace, events) = (self.trace(), self.events());
         let trigger = self.trigger(anomaly, &events).cloned();
-        let mut cause = Cause::of(record, &execution.history, &trace, trigger)?;
+        let mut cause = Cause::new(record, &execution.history, &trace, trigger)?;
         cause.place = execution.exit(anomaly).and_then(|exit| exit.place.clone());
         let so_far = record.anomalies.iter().filter(|other| other.claimed && other.at <= anomaly.at);
         let positions: BTreeSet<usize> = so_far.flat_map(|other| execution.evidence(&other.name)).collect();

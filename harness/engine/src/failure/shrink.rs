@@ -69,7 +69,7 @@ pub fn shrink_and_report(
     let name = failing.record.run.clone();
     let whole = failing.plan_as_run();
     let faults = failing.record.applied_faults.clone();
-    let original = Original::of(&failing.record);
+    let original = Original::new(&failing.record);
 
     let attempt = |start: JudgedRun| {
         let search = Search::run(pairing, start, effort, report)?;
@@ -180,7 +180,7 @@ struct Budget {
 }
 
 impl Budget {
-    fn of(runs: usize) -> Budget {
+    fn new(runs: usize) -> Budget {
         Budget { runs, simulated_ms: runs as u64 * USUAL_MS, may_rise: true, work: u64::MAX }
     }
 }
@@ -223,8 +223,8 @@ impl<'a> Search<'a> {
         let quiet_ms = plan.quiet_ms;
 
         // The attempt to keep the harm gets a third of the budget, since a history with violations is slow to check.
-        let first_attempt = Budget { may_rise: false, ..Budget::of(effort.runs.div_ceil(3)) };
-        let budget = if inside.is_some() { first_attempt } else { Budget::of(effort.runs) };
+        let first_attempt = Budget { may_rise: false, ..Budget::new(effort.runs.div_ceil(3)) };
+        let budget = if inside.is_some() { first_attempt } else { Budget::new(effort.runs) };
         let tried = HashSet::new();
         let mut search = Search {
             pairing,
@@ -242,8 +242,8 @@ impl<'a> Search<'a> {
             best: failing,
         };
         if search.best.has_programs() {
-            search.failure = Failure::of(&search.best)?;
-            search.budget = Budget::of_programs(effort.runs);
+            search.failure = Failure::from_run(&search.best)?;
+            search.budget = Budget::for_programs(effort.runs);
             search.reduce_programs();
             return Some(search);
         }
@@ -257,7 +257,7 @@ impl<'a> Search<'a> {
                 search.tried.clear();
             }
             if is_large || search.is_spent() {
-                search.budget = Budget::of(effort.runs);
+                search.budget = Budget::new(effort.runs);
                 search.reduce(quiet_ms);
             }
         }
@@ -399,7 +399,7 @@ impl<'a> Search<'a> {
 
     fn attempt_until_failure(&self, plans: &[&Plan]) -> Vec<Attempt> {
         let Search { pairing, failure, best, effort, .. } = self;
-        let run = |plan: &&Plan| Attempt::of(pairing.run((*plan).clone()).ok(), best, failure);
+        let run = |plan: &&Plan| Attempt::new(pairing.run((*plan).clone()).ok(), best, failure);
 
         // A run of programs may use up much of the budget, so few start at once.
         let at_once = if best.has_programs() { effort.threads } else { plans.len() };
@@ -459,7 +459,7 @@ struct Attempt {
 }
 
 impl Attempt {
-    fn of(run: Option<JudgedRun>, best: &JudgedRun, failure: &Failure) -> Attempt {
+    fn new(run: Option<JudgedRun>, best: &JudgedRun, failure: &Failure) -> Attempt {
         let Some(run) = run else { return Attempt::default() };
         // Slowed clocks and idle time lengthen a run, but add no work.
         let busy_ms = run.record.phases.ended / MILLISECOND - run.execution.skipped_ms;

@@ -123,7 +123,8 @@ impl ErasedTest<'_> {
         if let Some(failure) = findings.stuck_server {
             return Err(failure);
         }
-        if let Some(difference) = findings.of_first_seed.and_then(|second| Recorded::of(&first).differs_from(&second)) {
+        if let Some(difference) = findings.of_first_seed.and_then(|second| Recorded::new(&first).differs_from(&second))
+        {
             return Err(does_not_repeat(seeds[0], &difference));
         }
 
@@ -162,7 +163,7 @@ impl ErasedTest<'_> {
             progress.finished_one(is_over);
 
             if judged.record.seed == seeds[0] {
-                findings.of_first_seed = Some(Recorded::of(judged));
+                findings.of_first_seed = Some(Recorded::new(judged));
             }
             self.add_run(&mut findings, judged, unwritten);
         });
@@ -184,7 +185,8 @@ impl ErasedTest<'_> {
         if is_worst && judged.record.effect() != VerdictWord::Valid {
             let unwritten = unwritten.map(|error| format!("  not saved: {error}\n")).unwrap_or_default();
             let report = self.block(judged) + &unwritten;
-            findings.worst = Some(FailingRun { report, record: judged.record.clone(), recorded: Recorded::of(judged) });
+            findings.worst =
+                Some(FailingRun { report, record: judged.record.clone(), recorded: Recorded::new(judged) });
         }
     }
 
@@ -217,7 +219,7 @@ impl ErasedTest<'_> {
 
     fn check_repeats(&self, failing: &FailingRun, again: &JudgedRun) -> Result<(), TestFailure> {
         let seed = failing.record.seed;
-        if let Some(difference) = failing.recorded.differs_from(&Recorded::of(again)) {
+        if let Some(difference) = failing.recorded.differs_from(&Recorded::new(again)) {
             return Err(does_not_repeat(seed, &difference));
         }
 
@@ -242,7 +244,7 @@ impl ErasedTest<'_> {
     /// Classifies a run that did not pass. If no operation succeeded in it, a run without faults shows whether the
     /// service answers at all.
     pub(crate) fn kind_of(&self, run: &RunRecord) -> FailureKind {
-        FailureKind::of(run, run.operations.ok > 0 || self.answers_without_faults(run.seed))
+        FailureKind::new(run, run.operations.ok > 0 || self.answers_without_faults(run.seed))
     }
 
     fn answers_without_faults(&self, seed: u64) -> bool {

@@ -76,7 +76,7 @@ impl TestFailure {
 
 impl FailureKind {
     /// Classifies a run that did not pass. `ever_answers` is true if an operation succeeded in any run of the service.
-    pub(super) fn of(run: &RunRecord, ever_answers: bool) -> FailureKind {
+    pub(super) fn new(run: &RunRecord, ever_answers: bool) -> FailureKind {
         let broken = run.anomalies.iter().filter(|anomaly| anomaly.claimed);
         let names: Vec<&str> = broken.map(|anomaly| anomaly.name.as_str()).collect();
 

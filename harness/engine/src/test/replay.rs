@@ -95,13 +95,13 @@ impl ErasedTest<'_> {
 
         let recorded = Recorded::read(folder).map_err(TestFailure::setup)?;
         judged.settle(folder, self.again(folder));
-        Ok(recorded.differs_from(&Recorded::of(judged)).map_or(Comparison::Same, Comparison::Differs))
+        Ok(recorded.differs_from(&Recorded::new(judged)).map_or(Comparison::Same, Comparison::Differs))
     }
 
     /// A fix changes the run. If two runs of the new code differ as well, the verdict means nothing.
     fn confirm_fix(&self, passed: &JudgedRun) -> Result<(), TestFailure> {
         let again = self.pairing.run(passed.plan.clone()).map_err(TestFailure::setup)?;
-        if let Some(difference) = Recorded::of(passed).differs_from(&Recorded::of(&again)) {
+        if let Some(difference) = Recorded::new(passed).differs_from(&Recorded::new(&again)) {
             return Err(does_not_repeat(passed.record.seed, &difference));
         }
 

@@ -23,7 +23,7 @@ impl<S: System, W: Workload> Test<S, W> {
             ));
         }
         if let Some(name) = self.system.excludes().iter().find(|name| FaultName::named(name).is_none()) {
-            let known = Kind::names(&Kind::of(Injector::Simulation));
+            let known = Kind::names(&Kind::supported_by(Injector::Simulation));
             return Err(invalid_at(
                 "excludes",
                 format!("no fault {name:?} can be excluded; {}", offered(name, &known)),
@@ -95,9 +95,10 @@ pub(crate) fn known_kinds(names: &[String]) -> Result<Vec<&'static str>, PlanErr
 
 fn known_kind(name: &str) -> Result<&'static str, String> {
     match Kind::named(name) {
-        None => {
-            Err(format!("there is no fault {name:?}; {}", offered(name, &Kind::names(&Kind::of(Injector::Simulation)))))
-        }
+        None => Err(format!(
+            "there is no fault {name:?}; {}",
+            offered(name, &Kind::names(&Kind::supported_by(Injector::Simulation)))
+        )),
         Some(Kind::GracefulStop) => Err(format!("{name} needs a grace period: use .graceful_stop(…)")),
         Some(kind) if !kind.runs_in(Injector::Simulation) => Err(format!("the simulation does not support {name}")),
         Some(kind) => Ok(kind.name()),

@@ -220,7 +220,7 @@ fn confirm(system: &str) -> Result<(), ProgramError> {
 }
 
 fn has_images(system: &str) -> bool {
-    !Definition::compose_files_of(Origin::of_file(system)).is_empty()
+    !Definition::compose_files_of(Origin::from_file(system)).is_empty()
 }
 
 fn refusal(system: String) -> ProgramError {
@@ -229,7 +229,7 @@ fn refusal(system: String) -> ProgramError {
         return ProgramError::UnnamedImages { options: option };
     }
 
-    let definition = Definition::read(Origin::of_file(&system));
+    let definition = Definition::read(Origin::from_file(&system));
     let start = definition.ok().and_then(|definition| definition.roles[0].keys(0).start);
     let example = start.map(|words| format!(", such as `{}`", words.join(" "))).unwrap_or_default();
     ProgramError::UnnamedFile { example, option }

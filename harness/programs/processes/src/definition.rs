@@ -265,11 +265,11 @@ impl Definition {
     /// Reads only the file itself, and starts no tool.
     pub(crate) fn parse(origin: Origin) -> Result<Definition, DefinitionError> {
         let mut definition = match origin.compose_name() {
-            Some(name) => Definition::of_compose_file(name)?,
+            Some(name) => Definition::from_compose_file(name)?,
             None if !origin.command.is_empty() => {
                 return Err(Invalid("only a Compose file takes a command".to_owned()));
             }
-            None => Definition::of_system_file(&origin.file)?,
+            None => Definition::from_system_file(&origin.file)?,
         };
         definition.origin = origin;
         if definition.name.is_empty() {
@@ -278,7 +278,7 @@ impl Definition {
         Ok(definition)
     }
 
-    fn of_system_file(source: &str) -> Result<Definition, DefinitionError> {
+    fn from_system_file(source: &str) -> Result<Definition, DefinitionError> {
         let included = INCLUDED.iter().find(|(name, _)| *name == source);
         let file = Path::new(source);
         let text = match included {
@@ -300,7 +300,7 @@ impl Definition {
     }
 
     /// Its text is not kept, because it may have secrets.
-    fn of_compose_file(name: ComposeName) -> Result<Definition, DefinitionError> {
+    fn from_compose_file(name: ComposeName) -> Result<Definition, DefinitionError> {
         let unreadable = |error| DefinitionError::unreadable(&name.file, error);
         std::fs::metadata(&name.file).map_err(unreadable)?;
 

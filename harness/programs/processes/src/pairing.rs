@@ -198,7 +198,7 @@ fn has_transactions(workload: &impl Workload) -> bool {
 fn checks(workload: &impl Workload) -> Vec<Check> {
     let mut checks = workload.checks();
     if has_transactions(workload) {
-        checks.push(Check::claim(WRITES_KEPT, |history, _| Commits::of(history).verdict()));
+        checks.push(Check::claim(WRITES_KEPT, |history, _| Commits::new(history).verdict()));
     }
     checks
 }
@@ -301,7 +301,7 @@ impl<W: Served> RealPair<W> {
         let workload =
             WorkloadPlan { commands: definition.commands_of(seed), ..WorkloadPlan::new(self.workload(), Json::Null) };
         let planned = Plan { workload, ..Plan::default() };
-        let mut starts = Starts::of(definition, &planned);
+        let mut starts = Starts::new(definition, &planned);
         let scenario = &starts.fit(scenario, has_chosen_clients);
         let choices = plans::choices(definition, scenario).map_err(|problem| definition.invalid(problem))?;
         let kinds: Vec<Kind> = choices.iter().map(|choice| choice.kind).collect();
@@ -355,21 +355,21 @@ impl<W: Served> RealPair<W> {
         let workload = self
             .workload
             .in_mode(&plan.system.mode)
-            .with_tests(&Starts::of(definition, &plan).repeated())
+            .with_tests(&Starts::new(definition, &plan).repeated())
             .with_parameters(&plan.workload.parameters)
             .map_err(|problem| definition.invalid(problem))?;
         // Steps can't move to the thread of the run, so they are only checked here.
         let clients: Arc<dyn Clients> = Arc::new(workload.clone());
         clients.steps(&plan)?;
 
-        let further = FurtherLoad::of(&plan, &clients);
+        let further = FurtherLoad::new(&plan, &clients);
         let waits = plan.waits();
         if further.is_none() {
             // The awaited write might never be invoked.
             plan.set_waits(waits.map(|waits| Waits { serve_ms: 0, ..waits }));
         }
 
-        let terms = definition.terms(&plan, mode, FinalState::of(mode, &workload), has_faketime);
+        let terms = definition.terms(&plan, mode, FinalState::new(mode, &workload), has_faketime);
         let mut ran = cluster::execute(definition, &plan, &clients, further.clone(), &terms);
         // The ending judges this claim, if it gets as far as the probes.
         let have_tests_served = plan.workload.name == TESTS && ran.execution.judged_inside.contains(&TESTS_PASS.into());
@@ -402,7 +402,7 @@ fn judge(plan: &Plan, plan_hash: String, mode: &ModeInfo, workload: &impl Served
         execution.reach.extend(workload.reached(&execution.history).into_iter().map(|goal| (goal, 1)));
     }
     if has_transactions(workload) {
-        let Commits { acknowledged, lost, .. } = Commits::of(&execution.history);
+        let Commits { acknowledged, lost, .. } = Commits::new(&execution.history);
         execution.figures.extend([("acknowledged", acknowledged), ("lost", lost)]);
     }
 

@@ -97,7 +97,7 @@ impl Search<'_> {
         for _ in 0..sampling.rounds {
             // The test of each fault needs a plan too.
             let room = self.plans_left.saturating_sub(best.plan.faults.len());
-            let order = Order::of(&best, sampling.shortens_faults);
+            let order = Order::new(&best, sampling.shortens_faults);
             let mut seen = tried.clone();
             let untried = order.smaller_plans(accepted.is_empty()).filter(|plan| seen.insert(hash(plan)));
             let plans: Vec<Plan> = untried.take(PLANS_PER_ROUND.min(room)).collect();

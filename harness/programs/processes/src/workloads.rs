@@ -276,7 +276,7 @@ impl Served for MaelstromWorkload {
     async fn perform(&self, session: &Session, node: Option<&str>, request: &Request) -> Outcome<Answer> {
         let outcome = match &request.operation {
             Operation::Crash => Outcome::Info("the test restarts this client".to_owned()),
-            Operation::Seek(_) => Outcome::Ok(Answer::of(request.operation.invocation().value)),
+            Operation::Seek(_) => Outcome::Ok(Answer::from_value(request.operation.invocation().value)),
             Operation::Assign(keys) => self.assign(session, node, request, keys).await,
             Operation::Poll => self.poll(session, node, request).await,
             _ => self.call(session, node, request).await,
@@ -348,7 +348,7 @@ mod tests {
     fn each_server_is_asked_for_the_keys_of_its_own_run() {
         let nodes = ["n1", "n2"].map(str::to_owned);
         let workload = MaelstromWorkload::for_servers(WorkloadKind::TxnListAppend);
-        let request = Request::of(Operation::Txn(vec![Step::Append(7, 1), Step::Read(8)]));
+        let request = Request::new(Operation::Txn(vec![Step::Append(7, 1), Step::Read(8)]));
         workload.ledger().enter(0, None, &request, &Outcome::Info("timeout".to_owned()));
 
         let reads = workload.last_look(0, 1, &nodes);

@@ -110,7 +110,7 @@ pub(super) struct Properties {
 }
 
 impl Properties {
-    pub(crate) const fn of<F: FaultFamily>() -> Properties {
+    pub(crate) const fn new<F: FaultFamily>() -> Properties {
         Properties {
             name: F::NAME,
             noted_as: F::NOTED_AS,
@@ -133,7 +133,7 @@ impl Kind {
     }
 
     /// The kinds that an injector can inject.
-    pub fn of(injector: Injector) -> Vec<Kind> {
+    pub fn supported_by(injector: Injector) -> Vec<Kind> {
         Kind::ALL.iter().copied().filter(|kind| kind.runs_in(injector)).collect()
     }
 

@@ -18,7 +18,7 @@ macro_rules! families {
 
         impl Kind {
             pub const ALL: &[Kind] = &[$(Kind::$family,)*];
-            const PROPERTIES: &[Properties] = &[$(Properties::of::<$family>(),)*];
+            const PROPERTIES: &[Properties] = &[$(Properties::new::<$family>(),)*];
 
             pub fn draw(self, mut draw: Draw<'_>) -> FaultKind {
                 match self { $(Kind::$family => FaultKind::$family(FaultFamily::draw(&mut draw)),)* }

@@ -19,7 +19,7 @@ pub enum Verb {
 impl Verb {
     const ALL: [Verb; 6] = [Verb::Create, Verb::Write, Verb::Sync, Verb::Resize, Verb::Remove, Verb::Rename];
 
-    fn of_call(call: &str) -> Verb {
+    fn from_call(call: &str) -> Verb {
         match call {
             "fsync" | "fdatasync" => Verb::Sync,
             "truncate" | "ftruncate" | "fallocate" => Verb::Resize,
@@ -52,8 +52,8 @@ pub struct Change {
 }
 
 impl Change {
-    pub(crate) fn of_call(call: &str, path: &str) -> Change {
-        Change { verb: Verb::of_call(call), files: pattern_of(path) }
+    pub(crate) fn for_call(call: &str, path: &str) -> Change {
+        Change { verb: Verb::from_call(call), files: pattern_of(path) }
     }
 }
 
@@ -101,13 +101,13 @@ mod tests {
 
     #[test]
     fn files_that_differ_in_their_numbers_share_a_name() {
-        let change = Change::of_call("renameat", "wal/000a1-0f.wal.tmp");
+        let change = Change::for_call("renameat", "wal/000a1-0f.wal.tmp");
         assert_eq!(change.to_string(), "rename wal/*-*.wal.tmp");
 
         for words in ["rename wal/*-*.wal.tmp", "rename wal/7-8.wal.tmp"] {
             assert_eq!(Change::try_from(words.to_owned()).as_ref(), Ok(&change));
         }
-        assert_ne!(Change::of_call("renameat", "wal/1-2.wal"), change);
+        assert_ne!(Change::for_call("renameat", "wal/1-2.wal"), change);
     }
 
     #[test]

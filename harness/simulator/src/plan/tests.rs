@@ -6,7 +6,7 @@ use super::*;
 use crate::search::Scenario;
 
 pub(crate) fn info() -> SystemInfo {
-    SystemInfo::of_family::<RaftKv>()
+    SystemInfo::for_family::<RaftKv>()
 }
 
 pub(crate) fn plan() -> Plan {

@@ -137,7 +137,7 @@ impl Shared {
         }
     }
 
-    pub(crate) fn of_simulation(plan: &Plan, holds: Holds) -> Shared {
+    pub(crate) fn for_simulation(plan: &Plan, holds: Holds) -> Shared {
         let shared = Shared::new(plan.clients.len() as u32, plan.stop_ms).with_open_load(plan.deployment.open_load);
         let repeatable = match &plan.ending.repeats[..] {
             [] => Repeatable::None,

@@ -68,13 +68,13 @@ pub fn judge<W: Workload>(
     let mut checks = checks_of(mode, workload);
     checks.extend(workload.checks_on_request().into_iter().filter(is_requested));
 
-    let judged = Judgement::of_claims(plan, mode, &checks, execution);
+    let judged = Judgement::for_claims(plan, mode, &checks, execution);
     record(plan, plan_hash, mode, judged, &figures, execution)
 }
 
 /// Like [`judge`], for checks that belong to no [`Workload`].
 pub fn judge_by(plan: &Plan, plan_hash: String, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> RunRecord {
-    record(plan, plan_hash, mode, Judgement::of(checks, execution, &BUDGET), &[], execution)
+    record(plan, plan_hash, mode, Judgement::new(checks, execution, &BUDGET), &[], execution)
 }
 
 pub(crate) fn checks_of<W: Workload>(mode: &ModeInfo, workload: &W) -> Vec<Check> {
@@ -93,7 +93,7 @@ fn record(
     let history = &execution.history;
     judged.withdraw_unproven_loss(mode, execution);
     let anomalies = anomalies(&judged, mode, execution);
-    let Decision { verdict, claims, undecided } = Decision::of(&judged, mode, execution, &anomalies);
+    let Decision { verdict, claims, undecided } = Decision::new(&judged, mode, execution, &anomalies);
 
     let [ok, fail, info] = history.outcomes();
     // An overloaded system answers again only because the load has ended.
@@ -197,7 +197,7 @@ struct Decision {
 }
 
 impl Decision {
-    fn of(judged: &Judgement, mode: &ModeInfo, execution: &Execution, anomalies: &[AnomalyRecord]) -> Decision {
+    fn new(judged: &Judgement, mode: &ModeInfo, execution: &Execution, anomalies: &[AnomalyRecord]) -> Decision {
         let mut undecided = None;
         let mut claims = Vec::new();
         for claim in &mode.claims {
@@ -286,21 +286,21 @@ struct Judgement {
 impl Judgement {
     /// Spends little on the levels that a passing run does not claim, because their search can cost as much as forty
     /// runs. Real runs, comparisons and plans that probe first get the whole budget.
-    fn of_claims(plan: &Plan, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> Judgement {
+    fn for_claims(plan: &Plan, mode: &ModeInfo, checks: &[Check], execution: &Execution) -> Judgement {
         if !plan.ending.probes_first
             && plan.system.file.is_none()
             && !plan.deployment.open_load
             && !mode.claims.is_empty()
         {
-            let quick = Judgement::of(checks, execution, &QUICK_BUDGET);
+            let quick = Judgement::new(checks, execution, &QUICK_BUDGET);
             if mode.claims.iter().all(|claim| quick.verdict(*claim, execution) == Verdict::Valid) {
                 return quick;
             }
         }
-        let judged = Judgement::of(checks, execution, &BUDGET);
+        let judged = Judgement::new(checks, execution, &BUDGET);
         let is_open = |claim: &Claim| matches!(judged.verdict(*claim, execution), Verdict::Unknown(_));
         if plan.terms.is_some() && mode.claims.iter().any(is_open) {
-            return Judgement::of(checks, execution, &LOAD_BUDGET);
+            return Judgement::new(checks, execution, &LOAD_BUDGET);
         }
         judged
     }
@@ -324,7 +324,7 @@ impl Judgement {
         }
     }
 
-    fn of(checks: &[Check], execution: &Execution, for_levels: &Budget) -> Judgement {
+    fn new(checks: &[Check], execution: &Execution, for_levels: &Budget) -> Judgement {
         let mut judged = Judgement::default();
         for one in checks {
             match one {

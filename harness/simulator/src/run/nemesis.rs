@@ -152,7 +152,7 @@ impl ActiveFault {
 }
 
 impl Nemesis {
-    pub fn of(plan: &Plan) -> Nemesis {
+    pub fn from_plan(plan: &Plan) -> Nemesis {
         let timetable = plan
             .waits()
             .map(|waits| Timetable::new(waits, plan.stop_ms, plan.recovery_ms).with_triggers(&plan.search.triggers));

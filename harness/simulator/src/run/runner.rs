@@ -126,7 +126,7 @@ where
     S::Client: Invoke<W>,
 {
     let operations = steps_of::<W>(plan)?;
-    let holds = Holds::of::<W>(&plan.search)?;
+    let holds = Holds::new::<W>(&plan.search)?;
 
     // The types of system and workload are erased here, so that the rest of the runner is compiled only once.
     let system = Rc::new(system);
@@ -134,7 +134,7 @@ where
     let cluster: Rc<dyn Cluster> = system;
 
     let has_setup = !workload.setup().is_empty();
-    let limits = PhaseLimits::of(plan, has_setup, state);
+    let limits = PhaseLimits::new(plan, has_setup, state);
     execute(plan, Load { operations, holds, begin: create_client }, limits, &cluster, supervisor, options)
 }
 
@@ -147,7 +147,7 @@ fn execute(
     supervisor: &Supervisor,
     options: Options<'_>,
 ) -> Result<Execution, PlanError> {
-    let engine = EngineChoice::of(plan, cluster.shares_runtime())?;
+    let engine = EngineChoice::new(plan, cluster.shares_runtime())?;
     start::check_faults(plan, cluster.as_ref())?;
 
     let planned_operations = load.operations.iter().map(Vec::len).sum();

@@ -15,7 +15,7 @@ pub(crate) struct Request {
 
 impl Request {
     /// Reads a request: an array of strings.
-    pub(crate) fn of(frame: Frame) -> io::Result<Request> {
+    pub(crate) fn new(frame: Frame) -> io::Result<Request> {
         let Frame::Array(parts) = frame else { return Err(io::ErrorKind::InvalidData.into()) };
         let part = |part| match part {
             Frame::BulkString(bytes) | Frame::SimpleString(bytes) => Ok(bytes),

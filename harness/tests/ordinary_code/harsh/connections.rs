@@ -58,7 +58,7 @@ fn only_keepalive_notices_a_machine_without_power() {
         });
 
         let lag = |known: Arc<AtomicI64>, _| async move {
-            Ok(Caller::of("n1", 81).call(0).await? - known.load(Ordering::SeqCst))
+            Ok(Caller::new("n1", 81).call(0).await? - known.load(Ordering::SeqCst))
         };
         serve(80, known, lag).await
     }
@@ -145,7 +145,7 @@ fn a_reduction_keeps_the_backend_of_a_proxy() {
         if node.start > 1 {
             return std::future::pending().await;
         }
-        serve(80, Arc::new(()), |_, request| async move { Caller::of("n2", 80).call(request).await }).await
+        serve(80, Arc::new(()), |_, request| async move { Caller::new("n2", 80).call(request).await }).await
     };
 
     let report = report(test_of(echoes(), starts_only_once).nodes(2).faults(&["kill"]).check());

@@ -86,7 +86,7 @@ async fn gateway(node: Node, has_bug: bool) -> io::Result<()> {
     sleep(Duration::from_millis(1)).await;
     let first = lookup_host("n2:81").await?.next().expect("n2 has an address").ip().to_string();
     let host = if has_bug { first } else { "n2".to_owned() };
-    serve(80, Arc::new(host), |host, request| async move { Caller::of(&host, 81).call(request).await }).await
+    serve(80, Arc::new(host), |host, request| async move { Caller::new(&host, 81).call(request).await }).await
 }
 
 #[test]

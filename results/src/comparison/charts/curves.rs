@@ -44,11 +44,11 @@ impl Curve {
 impl Curves {
     pub(crate) fn all(report: &Report) -> Vec<Curves> {
         let Some(sweep) = &report.sweep else { return Vec::new() };
-        let charts = sweep.quantities().map(|quantity| Curves::of(report, sweep, quantity));
+        let charts = sweep.quantities().map(|quantity| Curves::new(report, sweep, quantity));
         charts.filter(|chart| !chart.curves.is_empty()).collect()
     }
 
-    fn of(report: &Report, sweep: &Sweep, quantity: &Quantity) -> Curves {
+    fn new(report: &Report, sweep: &Sweep, quantity: &Quantity) -> Curves {
         let modes = report.swept();
         let values = |mode: &MeasuredMode| -> Vec<(usize, f64)> {
             let points = sweep.points.iter().enumerate();

@@ -57,18 +57,18 @@ struct Strip {
 impl<'a> Strips<'a> {
     /// Returns the charts that go with the main table, or `None` without any data.
     pub(crate) fn main(study: &Study, modes: &[&'a MeasuredMode]) -> Option<Strips<'a>> {
-        let focus = Focus::of(modes)?;
+        let focus = Focus::from_modes(modes)?;
         let slowest = focus.outage.or(focus.slow.first().copied()).unwrap_or(focus.calm);
-        Strips::of(study, modes, [focus.service.unwrap_or(slowest), slowest, focus.calm])
+        Strips::new(study, modes, [focus.service.unwrap_or(slowest), slowest, focus.calm])
     }
 
     /// Returns the charts of one situation, or `None` without any data.
     pub(crate) fn during(study: &Study, modes: &[&'a MeasuredMode], situation: &Situation) -> Option<Strips<'a>> {
-        Strips::of(study, modes, [situation; 3])
+        Strips::new(study, modes, [situation; 3])
     }
 
     /// Draws the served requests, the latency over time and its distribution, each in its own situation.
-    fn of(study: &Study, modes: &[&'a MeasuredMode], situations: [&Situation; 3]) -> Option<Strips<'a>> {
+    fn new(study: &Study, modes: &[&'a MeasuredMode], situations: [&Situation; 3]) -> Option<Strips<'a>> {
         type Draw = fn(&[Option<&Situation>]) -> Option<Chart>;
         let draws: [Draw; 3] = [served, latency, distribution];
 
@@ -119,7 +119,7 @@ fn highest_shown_rate(situations: &[Option<&Situation>], kind: Kind) -> f64 {
 
 fn latency(situations: &[Option<&Situation>]) -> Option<Chart> {
     let medians = intervals(situations).flat_map(|interval| Kind::BOTH.map(|kind| median(interval, kind)));
-    let axis = Axis::of_times(medians.flatten(), UP);
+    let axis = Axis::for_times(medians.flatten(), UP);
 
     let [least, most] = axis.values.map(milliseconds);
     let height = |interval: &Interval, kind| median(interval, kind).map(|time| axis.at(time));
@@ -154,7 +154,7 @@ fn distribution(situations: &[Option<&Situation>]) -> Option<Chart> {
     let all = || situations.iter().flatten().flat_map(|one| Kind::BOTH.map(|kind| percentiles(one, kind))).flatten();
     all().next()?;
 
-    let times = Axis::of_times(all().copied(), ACROSS);
+    let times = Axis::for_times(all().copied(), ACROSS);
     let shares = Axis::linear([0.0, 100.0], UP);
     let strip = |situation: &Situation| {
         let point = |(time, percent): (&f64, u8)| Some([times.at(*time), shares.at(percent.into())]);

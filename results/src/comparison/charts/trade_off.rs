@@ -78,13 +78,13 @@ impl Point<'_> {
 
 impl<'a> TradeOff<'a> {
     /// Returns `None` unless several modes have both figures.
-    pub(crate) fn of(study: &Study, modes: &[&'a MeasuredMode]) -> Option<TradeOff<'a>> {
+    pub(crate) fn new(study: &Study, modes: &[&'a MeasuredMode]) -> Option<TradeOff<'a>> {
         let figures: Vec<(&MeasuredMode, Figure, Figure)> =
             modes.iter().filter_map(|mode| Some((*mode, mode.latency()?, mode.availability()?))).collect();
         figures.get(1)?;
         let bottom = (figures.len() as f64 * 20.0 + 60.0).max(300.0);
         let times = figures.iter().flat_map(|(_, time, _)| [time.least, time.most]);
-        let mut across = Axis::of_times(times, [LEFT + 14.0, WIDTH - 30.0]);
+        let mut across = Axis::for_times(times, [LEFT + 14.0, WIDTH - 30.0]);
         // A logarithmic axis has few ticks within one decade.
         across.is_logarithmic = across.values[1] > 10.0 * across.values[0];
         let least = figures.iter().map(|(.., share)| share.least).fold(0.9, f64::min);
@@ -122,14 +122,15 @@ mod tests {
     #[test]
     fn labels_of_crowded_points_do_not_overlap() {
         let mode = |nth: u32| {
-            let (availability, p50_ms) = (Figure::of([1.0 - f64::from(nth % 3) / 100.0]), Figure::of([5.0]));
+            let (availability, p50_ms) =
+                (Figure::from_values([1.0 - f64::from(nth % 3) / 100.0]), Figure::from_values([5.0]));
             let reads = Service { requests: 100, availability, p50_ms, p99_ms: None };
             let situation = Situation { all: Group { reads, ..Group::default() }, ..Situation::default() };
             let record = ModeRecord { mode: format!("presumed-nothing-cooperative-{nth}"), ..ModeRecord::default() };
             MeasuredMode { record, situations: vec![situation; 2], ..MeasuredMode::default() }
         };
         let study = Study { modes: (0..46).map(mode).collect(), ..Study::default() };
-        let points = TradeOff::of(&study, &study.modes.iter().collect::<Vec<_>>()).unwrap().points;
+        let points = TradeOff::new(&study, &study.modes.iter().collect::<Vec<_>>()).unwrap().points;
         assert_eq!(points.len(), 46);
         for (at, point) in points.iter().enumerate() {
             assert!(points[..at].iter().all(|other| !other.label.overlaps(&point.label)), "{}", point.name);

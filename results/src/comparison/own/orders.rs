@@ -30,7 +30,7 @@ impl ModeRecord {
 /// `counts` returns a part and its whole.
 fn share(mode: &ModeRecord, counts: fn(OrderCounts) -> [u64; 2]) -> Cell {
     let [part, whole] = counts(mode.orders.unwrap_or_default());
-    Cell::percent(Figure::of((whole > 0).then(|| part as f64 / whole as f64)))
+    Cell::percent(Figure::from_values((whole > 0).then(|| part as f64 / whole as f64)))
 }
 
 pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> {

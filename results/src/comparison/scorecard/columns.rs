@@ -50,7 +50,7 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    fn of(readings: impl IntoIterator<Item = Reading>) -> Entry {
+    fn new(readings: impl IntoIterator<Item = Reading>) -> Entry {
         let readings = readings.into_iter().collect();
         Entry { readings, warning: None, worse: None, remark: None, details: Vec::new() }
     }
@@ -148,7 +148,8 @@ pub(super) fn measured(report: &Report<'_>, modes: &[&MeasuredMode], focus: &Foc
 
 /// Returns the columns of records that have only totals.
 pub(super) fn totals(modes: &[&MeasuredMode]) -> Vec<Column> {
-    let median = |mode: &MeasuredMode| Entry::of([Reading::of(Figure::of(mode.calm.p50_ms), Cell::latency, "ms")]);
+    let median =
+        |mode: &MeasuredMode| Entry::new([Reading::new(Figure::from_values(mode.calm.p50_ms), Cell::latency, "ms")]);
     let mut columns = vec![Column::new(Subject::Latency, "median latency", modes, median)];
 
     type Total = fn(&ModeRecord) -> ServiceRecord;
@@ -159,24 +160,24 @@ pub(super) fn totals(modes: &[&MeasuredMode]) -> Vec<Column> {
         ("a node down", |mode| mode.one_dead),
     ];
     for (circumstance, total) in totals {
-        let entry = |mode: &MeasuredMode| Entry::of([share(Figure::of(total(mode).availability()))]);
+        let entry = |mode: &MeasuredMode| Entry::new([share(Figure::from_values(total(mode).availability()))]);
         let column = Column::new(Subject::Service, "served", modes, entry);
         columns.push(Column { circumstance: circumstance.to_owned(), ..column });
     }
 
-    let lost = |mode: &MeasuredMode| Figure::of(mode.most.get("lost").map(|lost| *lost as f64));
-    let entry = |mode: &MeasuredMode| Entry::of([Reading::of(lost(mode), Cell::number, "at most")]);
+    let lost = |mode: &MeasuredMode| Figure::from_values(mode.most.get("lost").map(|lost| *lost as f64));
+    let entry = |mode: &MeasuredMode| Entry::new([Reading::new(lost(mode), Cell::number, "at most")]);
     columns.push(Column::new(Subject::Harm, "lost writes", modes, entry));
     columns.into_iter().filter(Column::is_measured).collect()
 }
 
 fn share(figure: Option<Figure>) -> Reading {
-    Reading::of(figure, Cell::percent, "%")
+    Reading::new(figure, Cell::percent, "%")
 }
 
 /// The ranges of percentiles include the sampling error, so they do not show how the plans differ.
 fn percentile(figure: Option<Figure>, kind: Kind) -> Reading {
-    Reading { varies_widely: false, ..Reading::of(figure, Cell::latency, "ms").labelled(kind.name()) }
+    Reading { varies_widely: false, ..Reading::new(figure, Cell::latency, "ms").labelled(kind.name()) }
 }
 
 /// Example: `p99: read 9 ms, write 13 ms`.
@@ -198,7 +199,7 @@ fn shares(mode: &MeasuredMode, situation: &Situation, kinds: &[Kind]) -> Vec<Rea
 fn usual_latency(report: &Report<'_>, modes: &[&MeasuredMode], focus: &Focus<'_>) -> Column {
     let kinds = Kind::shown_for(&focus.calm.all);
     let entry = |mode: &MeasuredMode| {
-        let mut entry = Entry::of(kinds.iter().map(|kind| percentile(mode.latency_of(&[*kind]), *kind)));
+        let mut entry = Entry::new(kinds.iter().map(|kind| percentile(mode.latency_of(&[*kind]), *kind)));
         entry.details.push(tails(mode, focus.calm, &kinds));
         entry.details.extend(report.paths_of(mode));
         entry
@@ -212,14 +213,14 @@ fn latency(modes: &[&MeasuredMode], failure: &Situation, kinds: &[Kind]) -> Colu
     let entry = |mode: &MeasuredMode| {
         let medians = kinds.iter().map(|kind| percentile(mode.service(failure, &failure.all, *kind).p50_ms, *kind));
         let served = detail("served", shares(mode, failure, kinds).into_iter());
-        Entry { details: vec![tails(mode, failure, kinds), served], ..Entry::of(medians) }
+        Entry { details: vec![tails(mode, failure, kinds), served], ..Entry::new(medians) }
     };
     Column::new(Subject::Latency, "median latency", modes, entry).during(failure)
 }
 
 fn outage(modes: &[&MeasuredMode], failure: &Situation, kinds: &[Kind]) -> Column {
     let entry = |mode: &MeasuredMode| {
-        let Some(own) = mode.situation(&failure.name) else { return Entry::of([Reading::words(DASH.to_owned())]) };
+        let Some(own) = mode.situation(&failure.name) else { return Entry::new([Reading::words(DASH.to_owned())]) };
 
         let served = detail("served", shares(mode, failure, kinds).into_iter());
         let warning = own
@@ -229,7 +230,7 @@ fn outage(modes: &[&MeasuredMode], failure: &Situation, kinds: &[Kind]) -> Colum
             warning,
             worse: worse_outage(mode, own),
             details: vec![served, tails(mode, failure, kinds)],
-            ..Entry::of([outage_reading(own.outage_figure())])
+            ..Entry::new([outage_reading(own.outage_figure())])
         }
     };
     Column::new(Subject::Outage, "outage", modes, entry).during(failure)
@@ -239,11 +240,11 @@ fn outage_reading(figure: Option<Figure>) -> Reading {
     let words = match figure {
         Some(time) if time.least.is_infinite() => ENDLESS[0].to_owned(),
         Some(time) if time.most.is_infinite() => {
-            let shortest = Cell::seconds(Figure::of([time.least])).text;
+            let shortest = Cell::seconds(Figure::from_values([time.least])).text;
             format!("{shortest} s, or {}", ENDLESS[0])
         }
         Some(time) if time.most == 0.0 => "none".to_owned(),
-        _ => return Reading::of(figure, Cell::seconds, "s"),
+        _ => return Reading::new(figure, Cell::seconds, "s"),
     };
     Reading { figure, ..Reading::words(words) }
 }
@@ -266,7 +267,7 @@ fn is_short_without_failure(mode: &MeasuredMode) -> bool {
 }
 
 fn served(modes: &[&MeasuredMode], situation: &Situation, kinds: &[Kind]) -> Column {
-    Column::new(Subject::Service, "served", modes, |mode| Entry::of(shares(mode, situation, kinds))).during(situation)
+    Column::new(Subject::Service, "served", modes, |mode| Entry::new(shares(mode, situation, kinds))).during(situation)
 }
 
 /// Returns a column for writes, and one for reads on the sides where it would not repeat that of writes.
@@ -290,7 +291,7 @@ fn served_in_partition(
                 let label = visible(&report.group_label(partition, side));
                 share(mode.service(partition, side, kind).availability).labelled(&label)
             };
-            Entry { details: vec![tails(mode, partition, &[kind])], ..Entry::of(sides.iter().map(reading)) }
+            Entry { details: vec![tails(mode, partition, &[kind])], ..Entry::new(sides.iter().map(reading)) }
         };
         columns
             .push(Column::new(Subject::Service, &format!("{}s served", kind.name()), modes, entry).during(partition));
@@ -306,7 +307,7 @@ fn reads_differ(mode: &MeasuredMode, partition: &Situation, side: &Group) -> boo
 }
 
 fn locks_held(modes: &[&MeasuredMode]) -> Column {
-    let entry = |mode: &MeasuredMode| Entry::of([Reading::of(mode.coordinator_blocks_ms, Cell::seconds, "s")]);
+    let entry = |mode: &MeasuredMode| Entry::new([Reading::new(mode.coordinator_blocks_ms, Cell::seconds, "s")]);
     Column { circumstance: "coordinator dies".to_owned(), ..Column::new(Subject::Outage, "locks held", modes, entry) }
 }
 
@@ -331,7 +332,7 @@ fn lost_writes(modes: &[&MeasuredMode]) -> Column {
 fn harm(mode: &MeasuredMode, harm: &Harm, unit: &str) -> Entry {
     if let Some((situation, figure)) = harm.worst(mode) {
         let details = vec![format!("worst case: {}", situation.short_title())];
-        return Entry { details, ..Entry::of([Reading::of(Some(figure), harm.show, unit)]) };
+        return Entry { details, ..Entry::new([Reading::new(Some(figure), harm.show, unit)]) };
     }
 
     let cell = harm.cell(mode, &Vec::from_iter(&mode.situations));
@@ -340,7 +341,7 @@ fn harm(mode: &MeasuredMode, harm: &Harm, unit: &str) -> Entry {
         (false, true) => "the mode's guarantees exclude it, and no run showed it",
         (false, false) => "no run showed it, but the mode does not exclude it",
     };
-    Entry { details: vec![explanation.to_owned()], ..Entry::of([Reading::words(cell.text)]) }
+    Entry { details: vec![explanation.to_owned()], ..Entry::new([Reading::words(cell.text)]) }
 }
 
 /// Returns the most writes at risk in any failure, if there are any.

@@ -25,7 +25,7 @@ pub(super) struct Gauge {
 
 impl Reading {
     /// Creates the reading of a figure, which `show` rounds.
-    pub(crate) fn of(figure: Option<Figure>, show: fn(Option<Figure>) -> Cell, unit: &str) -> Reading {
+    pub(crate) fn new(figure: Option<Figure>, show: fn(Option<Figure>) -> Cell, unit: &str) -> Reading {
         let cell = show(figure);
         if figure.is_none() {
             return Reading::words(cell.text);

@@ -13,7 +13,7 @@ pub(crate) fn replaced(record: &RunRecord, trace: &[TraceLine], operation: Opera
     let answer = answers(trace).remove(&operation.index()).filter(|_| operation.outcome() == Outcome::Ok)?;
     let (node, role, epoch, began) = (answer.node, answer.role?, answer.epoch?, operation.invoked_at()?);
     let takes_over = |line: &&TraceLine| {
-        let is_later = Epoch::of(line).is_some_and(|its| its.number > epoch.number);
+        let is_later = Epoch::from_line(line).is_some_and(|its| its.number > epoch.number);
         line.event == "role" && line.text("role") == Some(role) && line.node != node && is_later
     };
     let successor = trace.iter().take_while(|line| line.time <= began).find(takes_over)?;

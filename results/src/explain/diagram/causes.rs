@@ -34,7 +34,7 @@ pub(crate) fn walk<'a>(scene: &Scene<'a>, items: &[Item<'a>]) -> Vec<usize> {
     let mut walk = Walk {
         scene,
         items,
-        timelines: Timelines::of(scene, items),
+        timelines: Timelines::new(scene, items),
         story: Vec::new(),
         visited: HashSet::new(),
         told_steps: HashSet::new(),

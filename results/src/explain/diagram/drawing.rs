@@ -92,7 +92,7 @@ fn rectangle(class: &'static str, x: i32, y: i32, width: i32, height: i32) -> Sh
 }
 
 fn picture<'a>(view: &View<'a>) -> Picture<'a> {
-    let columns = Columns::of(view);
+    let columns = Columns::new(view);
     let rows = (0..view.rows.len()).map(|position| drawn_row(view, position, &columns)).collect();
     Picture { columns, rows, left_out: view.left_out() }
 }

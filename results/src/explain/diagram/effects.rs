@@ -12,7 +12,7 @@ const LISTED: usize = 2;
 pub(crate) fn row(scene: &Scene<'_>, step: &Step) -> Row {
     let titled = |title: &str| Row { title: title.to_owned(), ..Row::default() };
     let mut row = match step.input {
-        Input::Message(message) => Row::of_message(&scene.traffic.messages[message]),
+        Input::Message(message) => Row::from_message(&scene.traffic.messages[message]),
         Input::UnknownMessage => titled("reads a message that was not captured"),
         Input::Start => titled("start"),
         Input::Timer => titled("timer"),

@@ -198,7 +198,7 @@ impl<'a> Item<'a> {
 
 /// Returns all items of the run, in their order.
 pub(crate) fn collect<'a>(scene: &'a Scene<'a>, values: &Values) -> Vec<Item<'a>> {
-    let mut origins = Origins::of(&scene.traffic.origins);
+    let mut origins = Origins::new(&scene.traffic.origins);
     let is_hidden =
         |line: &TraceLine| HIDDEN.contains(&&*line.event) || is_bookkeeping(line) || scene.is_of_start(line);
     let events = scene.trace.iter().filter(|line| !is_hidden(line));

@@ -22,9 +22,9 @@ const QUOTED: &str = "  | ";
 
 pub(crate) fn lines(diagram: &Diagram) -> Vec<String> {
     let view = match diagram.essential {
-        Some(essential) => View::of(diagram, essential.clamp(LINES, MAX_ESSENTIAL)),
-        None if View::of(diagram, LINES).left_out().is_some() => View::of(diagram, LINES - 1),
-        None => View::of(diagram, LINES),
+        Some(essential) => View::new(diagram, essential.clamp(LINES, MAX_ESSENTIAL)),
+        None if View::new(diagram, LINES).left_out().is_some() => View::new(diagram, LINES - 1),
+        None => View::new(diagram, LINES),
     };
 
     let mut lines = rows(&view);

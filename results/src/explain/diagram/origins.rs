@@ -17,7 +17,7 @@ enum Key<'a> {
 pub(crate) struct Origins<'a>(HashMap<(u64, Key<'a>), VecDeque<&'a Origin>>);
 
 impl<'a> Origins<'a> {
-    pub(crate) fn of(origins: &'a [Origin]) -> Origins<'a> {
+    pub(crate) fn new(origins: &'a [Origin]) -> Origins<'a> {
         let mut queues: HashMap<_, VecDeque<_>> = HashMap::new();
         for origin in origins {
             let key = match &origin.subject {

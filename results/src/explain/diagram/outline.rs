@@ -148,21 +148,21 @@ struct FaultSpan {
 
 impl Outline {
     /// Outlines a failure from the files of its run alone. Returns `None` if the run did not fail.
-    pub(crate) fn of_run(
+    pub(crate) fn for_run(
         record: &RunRecord,
         history: &History,
         trace: &[TraceLine],
         explanation: &Explanation,
     ) -> Option<Outline> {
         let traffic = Traffic::default();
-        let scene = Scene::of(record, history, trace, &traffic, explanation)?;
+        let scene = Scene::new(record, history, trace, &traffic, explanation)?;
         let items = items::collect(&scene, &Values::default());
         let steps = vec![None; items.len()];
-        Some(Outline::of(&scene, &items::until_failure(&scene, items, &steps), &[]))
+        Some(Outline::new(&scene, &items::until_failure(&scene, items, &steps), &[]))
     }
 
     /// `story` has the positions of the items on which the failure depends, the closest first.
-    pub(super) fn of<'a>(scene: &Scene<'a>, items: &[Item<'a>], story: &[usize]) -> Outline {
+    pub(super) fn new<'a>(scene: &Scene<'a>, items: &[Item<'a>], story: &[usize]) -> Outline {
         let choices = selection::choose(scene, items, story);
         let mut states = States::new(scene);
         let moments = choices.iter().map(|choice| moment(scene, items, *choice, &mut states));

@@ -92,11 +92,11 @@ fn content(scene: &Scene<'_>, item: &Item<'_>) -> Row {
 
     match item.source {
         Source::Message(message) => {
-            let mut row = Row::of_message(message);
+            let mut row = Row::from_message(message);
             row.since = item.has(Delivery::Late).then_some(message.sent);
             if let Some(answer) = item.answer {
                 row.answer = answer.label.to_string();
-                row.whole = format!("{}\n→ {}", row.whole, Row::of_message(answer).whole);
+                row.whole = format!("{}\n→ {}", row.whole, Row::from_message(answer).whole);
             }
             row
         }
@@ -146,7 +146,7 @@ fn content(scene: &Scene<'_>, item: &Item<'_>) -> Row {
 }
 
 impl Row {
-    pub(super) fn of_message(message: &Message) -> Row {
+    pub(super) fn from_message(message: &Message) -> Row {
         let Message { label, sent, arrived, .. } = message;
         let has_kind = label.whole.contains(&format!("{}(", label.kind));
         let connection = message.session.map(|step| format!("c{} ", step.name())).unwrap_or_default();
@@ -165,7 +165,7 @@ impl Row {
 
 fn of_operation(proof: &Proof, title: String, message: Option<&Message>) -> Row {
     let text = message.map(|message| message.label.to_string()).unwrap_or_default();
-    Row { title, text, operation: Some(proof.index), ..message.map(Row::of_message).unwrap_or_default() }
+    Row { title, text, operation: Some(proof.index), ..message.map(Row::from_message).unwrap_or_default() }
 }
 
 pub(crate) fn invocation_words(operation: Operation<'_>) -> String {

@@ -10,7 +10,7 @@ use crate::record::traffic::Message;
 
 impl Diagram {
     /// Gives each message a row.
-    pub fn of_messages(history: &History, messages: &[Message]) -> Diagram {
+    pub fn for_messages(history: &History, messages: &[Message]) -> Diagram {
         let processes: HashMap<u64, u32> = history.operations().map(|one| (one.index(), one.process())).collect();
         let mut actors = BTreeSet::new();
         let mut rows = Vec::new();
@@ -26,7 +26,7 @@ impl Diagram {
 
             let delivery = if message.arrived.is_some() { Delivery::Arrived } else { Delivery::Lost };
             let arrows = vec![Arrow { from: from.name(), to: to.name(), delivery }];
-            let content = Row::of_message(message);
+            let content = Row::from_message(message);
             rows.push(Row { at: message.sent, rank, kind: Kind::Message, count: 1, arrows, ..content });
         }
 

@@ -79,7 +79,7 @@ pub(crate) struct Scene<'a> {
 }
 
 impl<'a> Scene<'a> {
-    pub(crate) fn of(
+    pub(crate) fn new(
         record: &'a RunRecord,
         history: &'a History,
         trace: &'a [TraceLine],
@@ -89,7 +89,7 @@ impl<'a> Scene<'a> {
         let cause = &explanation.cause;
         let anomaly = verdict::failing(record)?;
         let answers = roles::answers(trace);
-        let proofs = Witness::of(anomaly, history, &answers).map_or_else(Vec::new, |found| found.proofs);
+        let proofs = Witness::new(anomaly, history, &answers).map_or_else(Vec::new, |found| found.proofs);
         let wrong = wrong_operation(anomaly, history);
         let last = proofs.iter().map(|proof| proof.to.unwrap_or(proof.from)).max();
         let trigger = cause.trigger.as_ref();
@@ -108,7 +108,7 @@ impl<'a> Scene<'a> {
             contended_keys: contended_keys(&involved),
             long_values: LongValues::in_operations(history, involved),
             harm: if shows_harm { harm(record, history) } else { None },
-            names: ShortNames::of(&transactions(trace, Some(explanation))),
+            names: ShortNames::new(&transactions(trace, Some(explanation))),
             record,
             trace,
             traffic,
@@ -184,5 +184,5 @@ fn harm(record: &RunRecord, history: &History) -> Option<Proof> {
     // Of two replicas that disagree, either may be the wrong one.
     let anomaly = seen_by_clients(record).filter(|anomaly| anomaly.name != "divergence")?;
     let wrong = wrong_operation(anomaly, history)?.index();
-    Witness::of(anomaly, history, &HashMap::new())?.proofs.into_iter().find(|proof| proof.index == wrong)
+    Witness::new(anomaly, history, &HashMap::new())?.proofs.into_iter().find(|proof| proof.index == wrong)
 }

@@ -36,7 +36,7 @@ pub(crate) struct Entry {
 pub(crate) struct Timelines<'a>(BTreeMap<Actor<'a>, Vec<Entry>>);
 
 impl<'a> Timelines<'a> {
-    pub(crate) fn of(scene: &Scene<'a>, items: &[Item<'a>]) -> Timelines<'a> {
+    pub(crate) fn new(scene: &Scene<'a>, items: &[Item<'a>]) -> Timelines<'a> {
         let mut timelines: BTreeMap<Actor<'a>, Vec<Entry>> = BTreeMap::new();
         for (position, item) in items.iter().enumerate() {
             for (role, Point { actor, instant }) in points(scene, item) {

@@ -110,11 +110,11 @@ fn to_follow(scene: &Scene<'_>) -> Vec<String> {
 
 impl Values {
     /// Recorded steps know their subjects, so their story follows no values.
-    pub(crate) fn of(scene: &Scene<'_>) -> Values {
-        if scene.traffic.steps.is_empty() { Values::of_proof(scene) } else { Values::default() }
+    pub(crate) fn new(scene: &Scene<'_>) -> Values {
+        if scene.traffic.steps.is_empty() { Values::for_proof(scene) } else { Values::default() }
     }
 
-    pub(crate) fn of_proof(scene: &Scene<'_>) -> Values {
+    pub(crate) fn for_proof(scene: &Scene<'_>) -> Values {
         let mut values = Values { followed: to_follow(scene), ..Values::default() };
         if values.followed.is_empty() {
             return values;

@@ -17,7 +17,7 @@ pub(crate) struct View<'a> {
 
 impl<'a> View<'a> {
     /// Selects the `limit` most relevant rows.
-    pub(crate) fn of(diagram: &'a Diagram, limit: usize) -> View<'a> {
+    pub(crate) fn new(diagram: &'a Diagram, limit: usize) -> View<'a> {
         let mut positions: Vec<usize> = (0..diagram.rows.len()).collect();
         positions.shared_sort_by_key(|&position| diagram.rows[position].rank);
         positions.retain(|&position| limit >= LONG || !diagram.rows[position].is_unrelated);

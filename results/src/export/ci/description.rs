@@ -57,7 +57,7 @@ impl<'a> Reports<'a> {
         if failure.reduced().is_some() {
             return reduction;
         }
-        let replay = format!("Replay  {}", visible(&ReplayCommand::of(failure.run).line(self.program)));
+        let replay = format!("Replay  {}", visible(&ReplayCommand::from_record(failure.run).line(self.program)));
         let other = format!(
             "\nThis run was not shrunk. Another one failed with the same anomaly: seed {} ({}). Its shrunk run:\n",
             original.seed,

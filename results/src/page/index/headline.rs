@@ -28,7 +28,7 @@ pub(crate) struct Headline {
 
 impl Headline {
     /// `missing` says which shard a merged campaign lacks.
-    pub(crate) fn of(tally: &Tally, gaps: &Gaps, missing: Option<&str>) -> Headline {
+    pub(crate) fn new(tally: &Tally, gaps: &Gaps, missing: Option<&str>) -> Headline {
         let runs = counted(tally.totals().runs as u64, "run");
         let count = |verdict| tally.with_verdict(verdict) as u64;
         let share = |count| format!("{} of {runs}", grouped(count));

@@ -37,7 +37,7 @@ pub(crate) struct WorstVerdict {
 }
 
 impl WorstVerdict {
-    fn of(tally: &Tally, group: &Group<'_>) -> WorstVerdict {
+    fn new(tally: &Tally, group: &Group<'_>) -> WorstVerdict {
         let count = |verdict| group.with_verdict(verdict) as u64;
         let (verdict, words) = match (count(VerdictWord::Invalid), count(VerdictWord::Unknown)) {
             (0, 0) if group.0.iter().any(|(run, _)| tally.has_shortfall_like(run)) => {
@@ -72,7 +72,7 @@ fn system_row(tally: &Tally, system: &str, group: &Group<'_>) -> SystemRow {
         [(modes.len(), "mode"), (totals.runs, "run"), (totals.operations, "operation"), (totals.faults, "fault")];
     SystemRow {
         name: visible(system),
-        result: WorstVerdict::of(tally, group),
+        result: WorstVerdict::new(tally, group),
         counts: counts.map(|(count, noun)| counted(count as u64, noun)),
         allowing: (allowing > 0).then(|| format!("allowed anomalies in {}", counted(allowing, "mode"))),
         modes,
@@ -89,7 +89,7 @@ fn mode_row(tally: &Tally, mode: &str, group: &Group<'_>) -> ModeRow {
     };
     ModeRow {
         name: if mode == ONLY_MODE { "default".to_owned() } else { visible(mode) },
-        result: WorstVerdict::of(tally, group),
+        result: WorstVerdict::new(tally, group),
         claims: visible(&claims.into_iter().map(label).collect::<Vec<_>>().join(", ")),
         runs: grouped(group.runs() as u64),
         allowed: allowed.join(", "),

@@ -29,7 +29,7 @@ pub(crate) fn between(places: &[Place], edges: &[EdgeRow]) -> Vec<Arrow> {
         edges.iter().filter_map(|edge| Some((find(edge.from.index)?, find(edge.to.index)?, edge))).collect();
     let ends: Vec<(usize, usize)> = joined.iter().map(|(from, to, _)| (*from, *to)).collect();
     let mut channels = Channels::default();
-    let routes: Vec<Route> = (0..joined.len()).map(|n| Route::of(n, places, &ends, &mut channels)).collect();
+    let routes: Vec<Route> = (0..joined.len()).map(|n| Route::new(n, places, &ends, &mut channels)).collect();
     let mut plates: Vec<Area> = Vec::new();
     let mut arrows = Vec::with_capacity(joined.len());
     for (n, (from, to, edge)) in joined.iter().enumerate() {
@@ -88,7 +88,7 @@ struct Route {
 
 impl Route {
     /// Returns the path of the nth edge. Arrows at the same operation are kept a few pixels apart.
-    fn of(n: usize, places: &[Place], ends: &[(usize, usize)], channels: &mut Channels) -> Route {
+    fn new(n: usize, places: &[Place], ends: &[(usize, usize)], channels: &mut Channels) -> Route {
         let (from, to) = (&places[ends[n].0], &places[ends[n].1]);
         let leaving: Vec<usize> = (0..ends.len()).filter(|&m| ends[m].0 == ends[n].0).collect();
         let reaching: Vec<usize> = (0..ends.len()).filter(|&m| ends[m].1 == ends[n].1).collect();

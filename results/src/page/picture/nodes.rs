@@ -65,7 +65,7 @@ impl Canvas {
             // On a phone, there is only room for the name of the event.
             let words = match self.picture.is_narrow {
                 true => line.event.replace('-', " "),
-                false => ShortNames::of(scene.transactions).apply(&event_words(line)),
+                false => ShortNames::new(scene.transactions).apply(&event_words(line)),
             };
             let words = clipped(&words, room);
             let mark = self.band("cited", line.time, line.time, &words);

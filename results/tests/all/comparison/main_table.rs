@@ -18,7 +18,7 @@ fn with_outages(mut mode: MeasuredMode, outages_ms: &[f64]) -> MeasuredMode {
     let failure = &mut mode.situations[1];
     failure.name = "leader".to_owned();
     failure.leaders = vec!["n1".to_owned()];
-    failure.write_outage_ms = Figure::of(outages_ms.iter().copied());
+    failure.write_outage_ms = Figure::from_values(outages_ms.iter().copied());
     mode
 }
 
@@ -27,8 +27,8 @@ fn with_partition(mut mode: MeasuredMode, reads: f64, writes: f64) -> MeasuredMo
     let calm = &mode.situations[0];
     let majority = Group { name: "majority".to_owned(), ..calm.all.clone() };
     let mut minority = Group { name: "minority".to_owned(), ..calm.all.clone() };
-    minority.reads.availability = Figure::of([reads]);
-    minority.writes.availability = Figure::of([writes]);
+    minority.reads.availability = Figure::from_values([reads]);
+    minority.writes.availability = Figure::from_values([writes]);
 
     let partition = Situation { name: "partition".to_owned(), sides: vec![majority, minority], ..calm.clone() };
     mode.situations.push(partition);
@@ -42,7 +42,7 @@ fn the_sentence_names_the_leaders_and_the_price_of_the_weaker_modes() {
     let mut leaderless = with_outages(steady("leaderless", &[8.0]), &[0.0]);
     leaderless.situations[1].leaders.clear();
     let mut stale = with_outages(weak("stale"), &[250.0]);
-    stale.situations[1].stale_reads = Figure::of([0.02]);
+    stale.situations[1].stale_reads = Figure::from_values([0.02]);
 
     assert_eq!(
         sentence(vec![fast, leaderless, stale]),
@@ -79,7 +79,7 @@ fn a_row_says_what_the_mode_is_and_what_it_risks() {
     let mut mode = with_outages(weak("async"), &[250.0]);
     mode.record.summary = "writes wait for no replica; a failover loses the latest ones".to_owned();
     mode.situations[1].risks = vec![Risk::Bounded { mean_thousandths: 1_500, most: 6, longest_ns: 10_000_000 }];
-    mode.situations[1].lost_writes = Figure::of([3.0]);
+    mode.situations[1].lost_writes = Figure::from_values([3.0]);
 
     let expected =
         ["async eventual", "0.25 s", "3 a run writes wait for no replica up to 6 writes at risk (RPO 10 ms)"];
@@ -89,7 +89,7 @@ fn a_row_says_what_the_mode_is_and_what_it_risks() {
 #[test]
 fn only_an_excluded_harm_is_called_never() {
     let without_harm = |mut mode: MeasuredMode| {
-        mode.situations[1].stale_reads = Figure::of([0.0]);
+        mode.situations[1].stale_reads = Figure::from_values([0.0]);
         mode.situations[1].answered_reads = 700;
         mode
     };
@@ -141,7 +141,7 @@ fn long_names_move_above_their_figures() {
 fn a_short_outage_does_not_hide_a_longer_one() {
     let with_other_outage = |outage_ms: f64| {
         let mut mode = with_outages(steady("a", &[5.0]), &[260.0]);
-        let write_outage_ms = Figure::of([outage_ms]);
+        let write_outage_ms = Figure::from_values([outage_ms]);
         mode.situations.push(Situation { name: "node".to_owned(), write_outage_ms, ..mode.situations[1].clone() });
         study(&[], vec![mode])
     };

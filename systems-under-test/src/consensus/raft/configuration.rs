@@ -70,7 +70,7 @@ pub enum Refusal {
 
 impl Configuration {
     /// The initial configuration, in which all nodes are voters.
-    pub fn of(nodes: u8) -> Configuration {
+    pub fn new(nodes: u8) -> Configuration {
         Configuration { voters: (0..nodes).collect(), ..Configuration::default() }
     }
 
@@ -215,7 +215,7 @@ fn reached_by_majority(voters: &BTreeSet<NodeId>, value_of: &impl Fn(NodeId) -> 
 pub(super) fn recover_configurations<C: Command>(start: &Start<C>) -> Vec<(Index, Configuration)> {
     let (snapshot_index, oldest) = match &start.snapshot {
         Some(snapshot) => (snapshot.index, snapshot.configuration.clone()),
-        None => (0, Configuration::of(start.nodes)),
+        None => (0, Configuration::new(start.nodes)),
     };
     let mut configurations = vec![(snapshot_index, oldest)];
 
@@ -465,7 +465,7 @@ mod tests {
 
     #[test]
     fn thesis_4_1_quorums_of_simple_and_joint_configurations() {
-        let mut configuration = Configuration::of(3);
+        let mut configuration = Configuration::new(3);
         assert!(configuration.is_quorum(|node| node < 2) && !configuration.is_quorum(|node| node == 2));
         assert_eq!(configuration.reached_by_quorum(|node| u64::from(node) * 10), 10);
         configuration.outgoing = set(&[2, 3, 4, 5]);
@@ -581,7 +581,7 @@ mod tests {
 
     #[test]
     fn thesis_4_1_a_truncated_configuration_is_no_longer_in_force() {
-        let entry = |term, nodes| Entry { term, payload: Payload::Configuration(Configuration::of(nodes).into()) };
+        let entry = |term, nodes| Entry { term, payload: Payload::Configuration(Configuration::new(nodes).into()) };
         for (bug, voters) in [(None, 3), (Some(Bug::ConfigSurvivesTruncation), 2)] {
             let mut raft = node(0, 4, &[1], bug);
             let append = |previous, entries| Body::Append {

@@ -50,7 +50,7 @@ impl<C: Serialize> Log<C> {
 
     /// A log whose first entry has index 1.
     #[cfg(test)]
-    pub fn of(entries: Vec<Entry<C>>) -> Log<C> {
+    pub fn new(entries: Vec<Entry<C>>) -> Log<C> {
         let mut log = Log::default();
         entries.into_iter().for_each(|entry| {
             log.push(entry);
@@ -196,7 +196,7 @@ mod tests {
     use super::*;
 
     fn log(terms: &[Term]) -> Log<()> {
-        Log::of(terms.iter().map(|&term| Entry { term, payload: Payload::Nothing }).collect())
+        Log::new(terms.iter().map(|&term| Entry { term, payload: Payload::Nothing }).collect())
     }
 
     #[test]

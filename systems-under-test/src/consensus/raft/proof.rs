@@ -278,7 +278,7 @@ impl<C: Command> RaftProof<C> {
 }
 
 impl Summary {
-    fn of<C: Command>(raft: &Raft<C>) -> Summary {
+    fn new<C: Command>(raft: &Raft<C>) -> Summary {
         Summary {
             state: raft.state,
             leads: matches!(raft.role, Role::Leader { .. }),
@@ -403,7 +403,7 @@ impl<C: Command> Judge<'_, '_, C> {
     /// Checks a step of the node, by comparing its state with the one before the step. If the step handled a message,
     /// `answer` is the last message that it produced.
     pub(crate) fn judge_state(&mut self, answer: Option<&Message<C>>) {
-        let after = Summary::of(self.raft);
+        let after = Summary::new(self.raft);
         if self.process.is_recovering {
             self.process.is_recovering = false;
             self.judge_recovery(after);

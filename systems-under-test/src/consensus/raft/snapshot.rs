@@ -281,7 +281,7 @@ mod tests {
     use super::*;
 
     fn head(index: Index, term: u64) -> SnapshotHead {
-        SnapshotHead { index, term, chain: 9, configuration: Configuration::of(3) }
+        SnapshotHead { index, term, chain: 9, configuration: Configuration::new(3) }
     }
 
     fn install(index: Index, term: u64) -> Body<()> {

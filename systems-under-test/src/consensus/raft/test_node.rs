@@ -26,7 +26,7 @@ pub(crate) fn start(me: NodeId, term: Term, terms: &[Term]) -> Start<()> {
         nodes: 3,
         state: HardState { term, ..HardState::default() },
         snapshot: None,
-        log: Log::of(terms.iter().map(|&term| entry(term)).collect()),
+        log: Log::new(terms.iter().map(|&term| entry(term)).collect()),
         is_joining: false,
         lease: false,
         bug: None,

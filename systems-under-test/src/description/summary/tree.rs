@@ -36,7 +36,7 @@ pub(crate) struct Compound {
 type Built<T = Tree> = Result<T, fmt::Error>;
 
 impl Tree {
-    pub(crate) fn of<T: Serialize + ?Sized>(value: &T) -> Tree {
+    pub(crate) fn new<T: Serialize + ?Sized>(value: &T) -> Tree {
         value.serialize(Builder).unwrap_or(Tree::None)
     }
 
@@ -115,7 +115,7 @@ impl Serializer for Builder {
         serialize_f64(value: f64) => Tree::Text(value.to_string()),
         serialize_char(value: char) => Tree::Text(value.to_string()),
         serialize_str(value: &str) => Tree::Text(value.to_owned()),
-        serialize_bytes(value: &[u8]) => Tree::of(value),
+        serialize_bytes(value: &[u8]) => Tree::new(value),
         serialize_unit_struct(_name: &'static str) => Tree::None,
     }
 
@@ -143,7 +143,7 @@ impl Serializer for Builder {
     where
         T: Serialize + ?Sized,
     {
-        Compound::variant(name, Some(Tree::of(value)))
+        Compound::variant(name, Some(Tree::new(value)))
     }
 
     fn serialize_seq(self, _: Option<usize>) -> Built<Compound> {
@@ -182,7 +182,7 @@ macro_rules! compounds {
             type Error = fmt::Error;
 
             fn $method<T: Serialize + ?Sized>(&mut self, $($key: &'static str,)? value: &T) -> Built<()> {
-                self.push($name, Tree::of(value))
+                self.push($name, Tree::new(value))
             }
 
             fn end(self) -> Built {
@@ -206,12 +206,12 @@ impl ser::SerializeMap for Compound {
     type Error = fmt::Error;
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Built<()> {
-        self.push("", Tree::Compound(Compound { shape: Shape::Struct, name: "", fields: vec![("", Tree::of(key))] }))
+        self.push("", Tree::Compound(Compound { shape: Shape::Struct, name: "", fields: vec![("", Tree::new(key))] }))
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Built<()> {
         match self.fields.last_mut() {
-            Some((_, Tree::Compound(pair))) => pair.push("", Tree::of(value)),
+            Some((_, Tree::Compound(pair))) => pair.push("", Tree::new(value)),
             _ => Err(fmt::Error),
         }
     }

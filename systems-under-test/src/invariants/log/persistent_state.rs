@@ -42,7 +42,7 @@ struct Vote {
 }
 
 impl Vote {
-    fn of(observation: &dyn Observation) -> Option<Vote> {
+    fn from_observation(observation: &dyn Observation) -> Option<Vote> {
         let term = observation.number("term")?;
         let candidate = observation.text("candidate")?.to_owned();
         Some(Vote { term, candidate, position: observation.position() })
@@ -72,7 +72,7 @@ impl Invariant for PersistentState {
             // A node that has lost its disk cannot keep its promises.
             "wiped" | "corruption-found" => *self.promises.of(node) = Promises::default(),
             "voted" if let Some(life) = observation.number("life") => {
-                self.promises_of(node, life).last_vote = Vote::of(observation);
+                self.promises_of(node, life).last_vote = Vote::from_observation(observation);
             }
             "acknowledged"
                 if let Some(index) = observation.number("index")

@@ -138,7 +138,7 @@ async fn serve(switches: &[Switch], requests: &[Request]) -> Timeline {
     })));
     let disk = Disk::new(Arc::new(machine.clone()));
     let chance = SeededRng::new(SeedableRng::seed_from_u64(0));
-    let terms = Arc::new(Terms { tuning: Tuning::of(switches), ..Terms::default() });
+    let terms = Arc::new(Terms { tuning: Tuning::new(switches), ..Terms::default() });
     let node =
         Node::new(("n1".into(), 1), ["n1".into()].into(), Clock::new(elapsed), disk, chance, Arc::new(machine.clone()));
 

@@ -30,8 +30,8 @@ pub struct LockClient {
 impl LockClient {
     /// Creates a client that has not contacted any node yet.
     pub fn new(context: system::Client) -> LockClient {
-        let (layout, nodes) = (Layout::of(&context.cluster), context.cluster.len());
-        let route = Route::of(&context).among(|node| layout.competes(node));
+        let (layout, nodes) = (Layout::new(&context.cluster), context.cluster.len());
+        let route = Route::from_client(&context).among(|node| layout.competes(node));
         let node = route.nearest().unwrap_or((context.number as usize % nodes) as NodeId);
         LockClient { asker: Asker::new(&context, PORT), caller: Caller::new(node, nodes as NodeId, route), context }
     }

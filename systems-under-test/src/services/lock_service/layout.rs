@@ -16,7 +16,7 @@ pub(super) struct Layout {
 }
 
 impl Layout {
-    pub(crate) fn of(cluster: &[Arc<str>]) -> Layout {
+    pub(crate) fn new(cluster: &[Arc<str>]) -> Layout {
         let last = cluster.len() - 1;
         let server = cluster.iter().position(|name| **name == *LOCK_SERVER).unwrap_or(last);
         Layout { server: server as NodeId, resource: last as NodeId }

@@ -103,7 +103,7 @@ impl Server {
     /// Creates a node from the records on its disk.
     pub(crate) fn new<'a>(start: Start, records: impl Iterator<Item = &'a Record>, time: Time) -> Server {
         let Start { process, cluster, policy, bug, chance } = start;
-        let layout = Layout::of(&cluster);
+        let layout = Layout::new(&cluster);
         let is_last = process.node == layout.resource;
         let (mut resource, mut granted) = (Resource::new(policy.checks_tokens), None);
         for record in records {

@@ -182,7 +182,7 @@ impl Caller {
         let health = &mut self.callees[callee].health;
         let has_changed = health.is_newer != is_newer;
         if has_changed {
-            *health = Health::of_version(is_newer);
+            *health = Health::for_version(is_newer);
         }
         has_changed
     }
@@ -311,7 +311,7 @@ impl Caller {
         self.callees[callee].health.count(is_ok);
         let health = match self.bug {
             // Planted defect: the other nodes hide the failures of the canary.
-            Some(Bug::CanaryAveraged) => Health::of_all(self.callees.iter().map(|callee| callee.health)),
+            Some(Bug::CanaryAveraged) => Health::combined(self.callees.iter().map(|callee| callee.health)),
             _ => self.callees[callee].health,
         };
         let own = &mut self.callees[callee].health;

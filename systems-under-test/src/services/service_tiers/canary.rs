@@ -27,7 +27,7 @@ pub(crate) struct Health {
 
 impl Health {
     /// A node that has just begun to run a version.
-    pub(crate) fn of_version(is_newer: bool) -> Health {
+    pub(crate) fn for_version(is_newer: bool) -> Health {
         Health { is_newer, ..Health::default() }
     }
 
@@ -38,7 +38,7 @@ impl Health {
     }
 
     /// The sum over several nodes.
-    pub(crate) fn of_all(all: impl Iterator<Item = Health>) -> Health {
+    pub(crate) fn combined(all: impl Iterator<Item = Health>) -> Health {
         all.fold(Health::default(), |sum, health| Health {
             ended: sum.ended + health.ended,
             failed: sum.failed + health.failed,
@@ -163,6 +163,6 @@ mod tests {
         assert!(!health.is_bad());
         let good = Health { ended: 90, ..Health::default() };
         let bad = Health { ended: 10, failed: 7, ..Health::default() };
-        assert!(bad.is_bad() && !Health::of_all([good, bad].into_iter()).is_bad(), "the average hides it");
+        assert!(bad.is_bad() && !Health::combined([good, bad].into_iter()).is_bad(), "the average hides it");
     }
 }

@@ -55,7 +55,7 @@ enum Judged {
 }
 
 impl Judged {
-    fn of(judgement: Judgement, evidence: impl FnOnce(&Anomaly) -> Vec<usize>) -> Judged {
+    fn new(judgement: Judgement, evidence: impl FnOnce(&Anomaly) -> Vec<usize>) -> Judged {
         match judgement.verdict {
             Verdict::Valid => Judged::Held,
             Verdict::Unknown(_) => Judged::NotExercised,
@@ -80,7 +80,7 @@ fn bounds_retries(log: &Log) -> Judged {
     // all attempts of a charge counted together, they would exceed the budget of the service, which sends the database
     // little else.
     let own = log.by_process().zip(0..).map(|(attempt, request)| Attempt { request, ..attempt });
-    Judged::of(retries_bounded(&own.collect::<Vec<_>>(), &options), |_| Vec::new())
+    Judged::new(retries_bounded(&own.collect::<Vec<_>>(), &options), |_| Vec::new())
 }
 
 fn opens_breakers(log: &Log) -> Judged {
@@ -99,11 +99,11 @@ fn opens_breakers(log: &Log) -> Judged {
     if judgement.figures.is_empty() {
         return Judged::Undecided;
     }
-    Judged::of(judgement, |anomaly| anomaly.proof.iter().map(|id| positions[id.0 as usize].start).collect())
+    Judged::new(judgement, |anomaly| anomaly.proof.iter().map(|id| positions[id.0 as usize].start).collect())
 }
 
 fn keeps_deadlines(log: &Log) -> Judged {
-    Judged::of(deadline_kept(&log.attempts), |anomaly| {
+    Judged::new(deadline_kept(&log.attempts), |anomaly| {
         let positions = anomaly.proof.iter().map(|id| &log.positions[id.0 as usize]);
         let mut evidence: Vec<usize> = positions.clone().map(|of| of.start).collect();
         if anomaly.name == "dead-work" {

@@ -27,7 +27,7 @@ struct Charge(u64, u32);
 /// Runs a node until its process ends.
 pub(crate) async fn serve(node: Node, policy: Policy, bug: Option<Bug>) -> Result<(), Failure> {
     let socket = node.bind(PORT)?;
-    let role = Role::of(node.number(), node.cluster.len());
+    let role = Role::new(node.number(), node.cluster.len());
     tracing::info!(event = "role", role = role.name(), process = u64::from(node.start));
 
     // Only the database writes. Its journal grows by a few bytes per charge, and a run is short, so one segment suffices.

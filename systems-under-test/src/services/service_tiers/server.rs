@@ -35,7 +35,7 @@ pub(crate) enum Role {
 
 impl Role {
     /// The first node is the gateway, the last the database.
-    pub(crate) fn of(number: usize, nodes: usize) -> Role {
+    pub(crate) fn new(number: usize, nodes: usize) -> Role {
         match number {
             0 => Role::Gateway,
             _ if number + 1 == nodes => Role::Database,

@@ -57,7 +57,7 @@ impl<P: CellPacket> CellClient<P> {
         let home = (context.number as usize % nodes) as NodeId;
         let choices = if options.stays_home { 1 } else { nodes as u8 };
         let caller = Caller::new((context.number, context.session), home, choices, options.holds)
-            .with_route(Route::of(&context));
+            .with_route(Route::from_client(&context));
         CellClient { context, options, link: None, caller }
     }
 

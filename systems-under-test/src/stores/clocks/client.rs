@@ -35,7 +35,7 @@ pub struct Client {
 impl Client {
     /// Creates a client that knows nothing.
     pub fn new(context: system::Client) -> Client {
-        let route = Route::of(&context);
+        let route = Route::from_client(&context);
         let node = route.nearest().map_or(context.number as usize % context.cluster.len(), usize::from);
         Client { asker: Asker::new(&context, PORT), context, route, node, number: 0, known: Known::default() }
     }

@@ -43,7 +43,7 @@ struct Write {
 }
 
 impl Write {
-    fn of(seen: &dyn Observation) -> Option<Write> {
+    fn from_seen(seen: &dyn Observation) -> Option<Write> {
         if seen.event() != "write-stamped" {
             return None;
         }
@@ -131,7 +131,7 @@ impl Invariant for Causality {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        let Some(write) = Write::of(seen) else { return Ok(()) };
+        let Some(write) = Write::from_seen(seen) else { return Ok(()) };
         self.judged += 1;
         let checked = self.check(&write);
         self.writes.insert((write.node, write.number()), write);
@@ -230,7 +230,7 @@ impl Invariant for Accuracy {
     }
 
     fn observe(&mut self, seen: &dyn Observation) -> Result<(), Violation> {
-        let Some(write) = Write::of(seen) else { return Ok(()) };
+        let Some(write) = Write::from_seen(seen) else { return Ok(()) };
         let winner = self.winners.entry(write.key).or_insert_with(|| write.clone());
         // Nodes break ties in the same way.
         if (winner.stamp.rank(), winner.node) > (write.stamp.rank(), write.node) {

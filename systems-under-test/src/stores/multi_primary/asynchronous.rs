@@ -389,7 +389,7 @@ mod tests {
     fn a_node_that_is_far_behind_catches_up_without_a_timeout() {
         const WRITES: u64 = 1_500;
         for policy in [Policy::Merge, Policy::Causal] {
-            for tuning in [Tuning::default(), Tuning::of(&[Switch::WideWindows])] {
+            for tuning in [Tuning::default(), Tuning::new(&[Switch::WideWindows])] {
                 let mut nodes = primaries(policy, None);
                 nodes.iter_mut().for_each(|node| node.tune(tuning));
 

@@ -146,7 +146,7 @@ mod tests {
     fn a_pipeline_stays_within_its_window() {
         let write = Write { key: 0, update: Update::Count(1), after: VersionVector::new(2) };
         let mut outbox = Outbox::new([1].into_iter(), vec![write; 2 * WINDOW].into(), 2 * WINDOW as u64);
-        outbox.tuning = Tuning::of(&[Switch::WideWindows]);
+        outbox.tuning = Tuning::new(&[Switch::WideWindows]);
         let count = |due: Vec<(NodeId, Vec<Write>)>| due.iter().map(|(_, writes)| writes.len()).sum::<usize>();
 
         assert_eq!(count(outbox.due(Duration::ZERO)), WINDOW);

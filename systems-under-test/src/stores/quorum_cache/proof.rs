@@ -188,14 +188,14 @@ impl Proof<CacheNode> for CacheProof {
             announcers: LiteMap::new(),
             collected: FxHashMap::default(),
         };
-        let empty_disk = Arc::new(Written::of(&[], 0, host.nodes()));
+        let empty_disk = Arc::new(Written::new(&[], 0, host.nodes()));
         Some(CacheProof { disks: vec![empty_disk; host.nodes().into()], cluster })
     }
 
     /// A new process knows only the records that it has `found` on its disk.
     fn start(&mut self, found: &Vec<Record>, step: &mut Step) -> CacheProcess {
         // They get the position 0, because they are durable before the process writes anything.
-        let written = Arc::new(Written::of(found, 0, step.host.nodes()));
+        let written = Arc::new(Written::new(found, 0, step.host.nodes()));
         let earlier = std::mem::replace(&mut self.disks[usize::from(step.host.me)], written);
         let is_replaced = found.is_empty() && step.host.has_new_disk;
 
@@ -310,7 +310,7 @@ impl<'a, 'h> Judge<'a, 'h> {
                     Some(home) => self.slot_for(home),
                     None => Slot::Own,
                 };
-                Input::Cells([(key, Version::of(cell))].into(), slot)
+                Input::Cells([(key, Version::new(cell))].into(), slot)
             }
             Message::Seen { id, ref seen } => self.receive_copy(from, id, seen),
             // `home` is the replica for which a cell is meant. If that is the sender, it has received a hint.
@@ -334,7 +334,7 @@ impl<'a, 'h> Judge<'a, 'h> {
             // The receiver may have collected a tombstone that the sender still holds.
             let may_be_collected = cell.is_tombstone() && self.version(*key).is_none();
             if !may_be_collected {
-                needed.push((*key, Version::of(cell)));
+                needed.push((*key, Version::new(cell)));
             }
         }
         Input::Cells(needed, Slot::Own)

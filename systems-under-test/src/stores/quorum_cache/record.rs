@@ -64,7 +64,7 @@ pub(crate) struct Remembered {
 
 impl Remembered {
     /// Combines records in order.
-    pub(crate) fn of(records: Vec<Record>) -> Remembered {
+    pub(crate) fn new(records: Vec<Record>) -> Remembered {
         let mut remembered = Remembered::default();
         for record in records {
             remembered.apply(record);
@@ -90,7 +90,7 @@ impl Remembered {
             Record::Given(key, given) => {
                 self.given.insert(key, given);
             }
-            Record::All(records) => *self = Remembered::of(records),
+            Record::All(records) => *self = Remembered::new(records),
         }
     }
 
@@ -139,9 +139,9 @@ mod tests {
             Record::Hint(2, 9, tombstone(6), Duration::ZERO),
             Record::Gone(1),
         ];
-        let all = Remembered::of(records.clone());
+        let all = Remembered::new(records.clone());
         assert!(all.cells.len() == 1 && all.hints.len() == 1);
-        let short = Remembered::of(vec![Record::Cell(8, tombstone(1)), all.clone().record()]);
+        let short = Remembered::new(vec![Record::Cell(8, tombstone(1)), all.clone().record()]);
         assert_eq!(short, all);
     }
 }

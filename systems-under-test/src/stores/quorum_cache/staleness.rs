@@ -49,7 +49,7 @@ struct Completed {
 
 impl Completed {
     /// Reads the operation from a client's `answered` event. Returns `None` for other events, or if a field is missing.
-    fn of(observation: &dyn Observation) -> Option<Completed> {
+    fn from_observation(observation: &dyn Observation) -> Option<Completed> {
         if observation.event() != "answered" {
             return None;
         }
@@ -162,7 +162,7 @@ impl Invariant for Staleness {
     }
 
     fn observe(&mut self, observation: &dyn Observation) -> Result<(), Violation> {
-        let Some(operation) = Completed::of(observation) else { return Ok(()) };
+        let Some(operation) = Completed::from_observation(observation) else { return Ok(()) };
 
         if operation.is_write {
             self.record_write(&operation);

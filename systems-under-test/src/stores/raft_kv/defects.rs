@@ -151,7 +151,7 @@ mod tests {
 
     #[test]
     fn every_defect_names_an_existing_mode() {
-        let system = crate::system::SystemInfo::of_family::<crate::RaftKv>();
+        let system = crate::system::SystemInfo::for_family::<crate::RaftKv>();
         for defect in &system.defects {
             assert!(system.mode(defect.mode).is_some(), "{}", defect.name);
         }

@@ -99,7 +99,7 @@ impl<P: StorePacket, T: Trust<P>> StoreClient<P, T> {
     pub(crate) fn with_trust(context: system::Client, nodes: NodeId, options: Options, trust: T) -> StoreClient<P, T> {
         let home = (context.chance.next_u64() % u64::from(nodes)) as NodeId;
         let number = u64::from(context.session) << 32 | (u64::from(context.number) + 1);
-        let route = Route::of(&context).among(|node| node < nodes);
+        let route = Route::from_client(&context).among(|node| node < nodes);
         let mut caller = Caller::new(number, nodes, options, home).with_route(route);
         caller.tuning = context.terms().tuning;
 

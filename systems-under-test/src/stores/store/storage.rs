@@ -461,7 +461,7 @@ mod tests {
     /// A snapshot up to an index of the log.
     fn snapshot(log: &Log<Command>, index: Index) -> Snapshot {
         let (term, chain) = (log.term_at(index).unwrap(), log.chain_at(index).unwrap());
-        Snapshot { index, term, chain, configuration: Configuration::of(3), state: vec![7; 40] }
+        Snapshot { index, term, chain, configuration: Configuration::new(3), state: vec![7; 40] }
     }
 
     /// A node that appended and truncated entries, took snapshots and dropped segments, and the state it must recover.
@@ -581,7 +581,7 @@ mod tests {
         for entries in 150..450 {
             let disk = Disk::new(Arc::new(Memory::default()));
             let taken =
-                Snapshot { index: 1_000, term: 3, chain: 5, configuration: Configuration::of(3), state: vec![7; 40] };
+                Snapshot { index: 1_000, term: 3, chain: 5, configuration: Configuration::new(3), state: vec![7; 40] };
             let found = run(async {
                 let (mut storage, _) = Storage::open(disk.clone(), None).await.unwrap();
                 for _ in 0..entries {
@@ -598,7 +598,7 @@ mod tests {
     fn a_snapshot_replaces_a_later_one_of_a_discarded_log() {
         let disk = Disk::new(Arc::new(Memory::default()));
         let taken =
-            |index, term| Snapshot { index, term, chain: 5, configuration: Configuration::of(3), state: vec![7; 40] };
+            |index, term| Snapshot { index, term, chain: 5, configuration: Configuration::new(3), state: vec![7; 40] };
         let found = run(async {
             let (mut storage, _) = Storage::open(disk.clone(), None).await.unwrap();
             for _ in 0..900 {

@@ -22,7 +22,7 @@ pub struct SagaClient {
 impl SagaClient {
     /// Creates a client that hasn't contacted any node yet.
     pub fn new(context: system::Client) -> SagaClient {
-        let caller = Caller::new(context.session, context.cluster.len() as u8).with_route(Route::of(&context));
+        let caller = Caller::new(context.session, context.cluster.len() as u8).with_route(Route::from_client(&context));
         SagaClient { asker: Asker::new(&context, PORT), context, caller }
     }
 }

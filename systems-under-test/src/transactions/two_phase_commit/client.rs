@@ -29,7 +29,7 @@ impl TwoPhaseCommitClient {
         let number = u64::from(context.session) << 32 | (u64::from(context.number) + 1);
         let first_coordinator = (context.number as usize % nodes) as NodeId;
 
-        let caller = Caller::new(number, nodes as NodeId, first_coordinator).with_route(Route::of(&context));
+        let caller = Caller::new(number, nodes as NodeId, first_coordinator).with_route(Route::from_client(&context));
         TwoPhaseCommitClient { asker: Asker::new(&context, PORT), context, caller }
     }
 

@@ -322,7 +322,7 @@ impl Invariant for AtomicCommitment {
         // Shards that are still in doubt count with their time so far.
         let in_doubt = self.open.values().flat_map(|transaction| transaction.in_doubt.values());
         let unfinished = in_doubt.map(|doubt| doubt.total_at(self.now));
-        let blocked = Distribution::of(self.doubts.iter().copied().chain(unfinished).collect());
+        let blocked = Distribution::new(self.doubts.iter().copied().chain(unfinished).collect());
 
         let mut figures = vec![
             ("commitments", self.commits),

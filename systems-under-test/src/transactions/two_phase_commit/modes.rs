@@ -78,7 +78,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    const fn of(protocol: Protocol) -> Settings {
+    const fn new(protocol: Protocol) -> Settings {
         Settings {
             protocol,
             isolation: Isolation::Locks,
@@ -112,9 +112,9 @@ const ONE_MOMENT: &[Claim] = &[Claim::Level(Level::Prefix), Claim::Level(Level::
 const COMMITTED: &[Claim] = &[Claim::Level(Level::ReadCommitted), ATOMIC];
 const ON_EACH_KEY: &[Claim] = &[Claim::Rule(KEYS_COMMITTED)];
 
-const ABORT: Settings = Settings::of(Protocol::TwoPhase(Presumption::Abort));
-const COMMIT: Settings = Settings::of(Protocol::TwoPhase(Presumption::Commit));
-const NOTHING: Settings = Settings::of(Protocol::TwoPhase(Presumption::Nothing));
+const ABORT: Settings = Settings::new(Protocol::TwoPhase(Presumption::Abort));
+const COMMIT: Settings = Settings::new(Protocol::TwoPhase(Presumption::Commit));
+const NOTHING: Settings = Settings::new(Protocol::TwoPhase(Presumption::Nothing));
 
 const fn mode(name: &'static str, summary: &'static str, claims: &'static [Claim], value: Settings) -> Mode<Settings> {
     Mode { name, summary, claims, value }
@@ -153,19 +153,19 @@ pub const MODES: &[Mode<Settings>] = &[
         "three-phase",
         "participants can decide on their own; they continue without a dead coordinator, which is wrong if it only seems dead",
         STRICT,
-        Settings::of(Protocol::ThreePhase),
+        Settings::new(Protocol::ThreePhase),
     ),
     mode(
         "raft-coordinator",
         "decisions go into a replicated log; the first one wins, so a majority of nodes is enough to decide",
         STRICT,
-        Settings::of(Protocol::ReplicatedLog),
+        Settings::new(Protocol::ReplicatedLog),
     ),
     mode(
         "paxos-commit",
         "a majority agrees on each vote; its acceptors need no log",
         STRICT,
-        Settings::of(Protocol::PaxosCommit),
+        Settings::new(Protocol::PaxosCommit),
     ),
     mode(
         "read-only-vote",

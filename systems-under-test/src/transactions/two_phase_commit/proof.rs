@@ -134,7 +134,7 @@ enum Input {
 
 impl Input {
     /// Returns `None` for a packet whose immediate effect needs no check. `peer` is its sender, if that is a node.
-    fn of(peer: Option<NodeId>, packet: &Packet, server: &Server) -> Option<Input> {
+    fn new(peer: Option<NodeId>, packet: &Packet, server: &Server) -> Option<Input> {
         let Packet::Node(Message { id, body, .. }) = packet else { return None };
         match body {
             Body::Executed { .. } => Some(Input::Results(peer?, *id)),
@@ -178,7 +178,7 @@ impl Proof<ShardNode> for CommitProof {
     }
 
     fn start(&mut self, found: &Vec<Record>, step: &mut Step) -> CommitProcess {
-        let written = Written::of(found);
+        let written = Written::new(found);
         self.durability.start(step.host, found);
 
         // A crash may have removed records, so only the disk says which transactions are still in doubt here.
@@ -206,7 +206,7 @@ impl Proof<ShardNode> for CommitProof {
         // `judge` and the check of replies need these facts from before the step.
         let peer = step.host.node_at(from);
         process.outputs_before_step = node.server.context.out.len();
-        process.input = Input::of(peer, packet, &node.server);
+        process.input = Input::new(peer, packet, &node.server);
         if let Packet::Request(Request { client, sequence, transaction: Some(id), .. }) = *packet {
             process.requests.push(Continued { client, sequence, id });
         }

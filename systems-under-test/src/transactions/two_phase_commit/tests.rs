@@ -48,7 +48,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn of(mode: &str) -> Cluster {
+    fn from_mode(mode: &str) -> Cluster {
         Cluster::with(mode, None)
     }
 
@@ -209,7 +209,7 @@ fn r_star_each_presumption_has_its_exact_cost() {
         // Forced: the participants, the decision and the votes. Commits aren't acknowledged.
         ("presumed-commit", 2 + 2, 2 * 3),
     ] {
-        let mut cluster = Cluster::of(mode);
+        let mut cluster = Cluster::from_mode(mode);
         assert_eq!(cluster.transact(0, 2, &WRITES), Some(TransactionAnswer::Committed));
         assert_eq!((cluster.forced, cluster.sent), (forced, sent), "{mode}");
         assert_eq!((cluster.ended(1), cluster.ended(2)), (vec![true], vec![true]), "{mode}");
@@ -218,7 +218,7 @@ fn r_star_each_presumption_has_its_exact_cost() {
 
 #[test]
 fn bhg_7_3_a_single_participant_commits_in_one_phase() {
-    let mut cluster = Cluster::of("presumed-abort");
+    let mut cluster = Cluster::from_mode("presumed-abort");
     assert_eq!(cluster.transact(0, 2, &[Step::Write(1, 7), Step::Write(4, 8)]), Some(TransactionAnswer::Committed));
     assert_eq!((cluster.forced, cluster.sent), (1, 2));
     assert_eq!(cluster.read(2, 3, &[1, 4]), [Value::Number(7), Value::Number(8)]);
@@ -226,7 +226,7 @@ fn bhg_7_3_a_single_participant_commits_in_one_phase() {
 
 /// Returns a cluster whose coordinator crashed after all had voted, without a known decision.
 fn in_doubt(mode: &str) -> Cluster {
-    let mut cluster = Cluster::of(mode);
+    let mut cluster = Cluster::from_mode(mode);
     cluster.loses = |_, to, body| matches!(body, Body::Voted(_)) && to == 0;
     cluster.transact(0, 2, &WRITES);
     cluster.lose_power(0);
@@ -253,7 +253,7 @@ fn bhg_7_3_a_prepared_participant_waits_and_keeps_its_locks_over_a_restart() {
 #[test]
 fn bhg_7_4_cooperative_termination_spreads_a_known_decision() {
     for (mode, after) in [("presumed-abort", vec![]), ("presumed-abort-cooperative", vec![true])] {
-        let mut cluster = Cluster::of(mode);
+        let mut cluster = Cluster::from_mode(mode);
         cluster.loses = |_, to, body| matches!(body, Body::Decided { .. }) && to == 2;
         assert_eq!(cluster.transact(0, 2, &WRITES), Some(TransactionAnswer::Committed));
         cluster.lose_power(0);
@@ -283,7 +283,7 @@ fn skeen_participants_continue_without_a_dead_coordinator() {
     cluster.wait(400);
     assert_eq!((cluster.ended(1), cluster.ended(2)), (vec![false], vec![false]));
     // One participant knows that all voted yes, so nobody can have aborted.
-    let mut cluster = Cluster::of("three-phase");
+    let mut cluster = Cluster::from_mode("three-phase");
     cluster.loses =
         |_, to, body| matches!(body, Body::PreCommit { .. }) && to == 2 || matches!(body, Body::PreCommitted);
     cluster.transact(0, 2, &WRITES);
@@ -296,7 +296,7 @@ fn skeen_participants_continue_without_a_dead_coordinator() {
 /// Three-phase commit needs reliable failure detection: in a partition, each side considers the other dead.
 #[test]
 fn skeen_two_sides_of_a_partition_decide_differently() {
-    let mut cluster = Cluster::of("three-phase");
+    let mut cluster = Cluster::from_mode("three-phase");
     cluster.loses = |from, to, body| {
         matches!(body, Body::PreCommit { .. } | Body::PreCommitted | Body::AskState { .. }) && (to == 2 || from == 2)
     };
@@ -308,7 +308,7 @@ fn skeen_two_sides_of_a_partition_decide_differently() {
 
 #[test]
 fn gray_lamport_a_majority_decides_without_the_coordinator() {
-    let mut cluster = Cluster::of("paxos-commit");
+    let mut cluster = Cluster::from_mode("paxos-commit");
     cluster.loses = |_, to, body| matches!(body, Body::Paxos(_)) && to == 0;
     cluster.transact(0, 2, &WRITES);
     cluster.lose_power(0);
@@ -319,7 +319,7 @@ fn gray_lamport_a_majority_decides_without_the_coordinator() {
 
 #[test]
 fn a_shard_that_lost_its_locks_votes_no() {
-    let mut cluster = Cluster::of("presumed-abort");
+    let mut cluster = Cluster::from_mode("presumed-abort");
     cluster.ask(0, (2, 0), Ask::Steps(WRITES.to_vec()));
     cluster.lose_power(1);
     cluster.start(1);
@@ -355,7 +355,7 @@ fn results_from_before_a_restart_are_ignored() {
 #[test]
 fn duplicate_and_late_messages_have_no_effect() {
     for mode in TwoPhaseCommit::MODES.iter().filter(|mode| mode.name != "raft-coordinator") {
-        let mut cluster = Cluster::of(mode.name);
+        let mut cluster = Cluster::from_mode(mode.name);
         cluster.answers.clear();
         let append = [Step::Append(4, 7), Step::Append(5, 7), Step::Append(4, 8)];
         cluster.ask(0, (2, 0), Ask::Steps(append.to_vec()));

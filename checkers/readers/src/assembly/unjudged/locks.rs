@@ -19,7 +19,7 @@ pub(super) fn about_grants<'h>(acquires: impl Iterator<Item = Operation<'h>>) ->
     let varies = answered.iter().any(|one| one.result_id() != answered[0].result_id());
     let are_bits = answered.len() > 2 && answered.iter().all(|one| matches!(one.result(), Value::Int(0 | 1)));
     let question = |acquire: &Operation<'_>, for_invalid| {
-        OpenQuestion::of_unused_result(acquire.function(), acquire.index()).at_stake(Stake::Open, for_invalid)
+        OpenQuestion::for_unused_result(acquire.function(), acquire.index()).at_stake(Stake::Open, for_invalid)
     };
 
     if let Some(acquire) = answered.iter().find(|one| has_data(one.result())) {
@@ -79,7 +79,7 @@ pub(super) fn about_releases(history: &History, function: &str) -> Option<Unjudg
 
         let is_own = held.release(operation.argument_id());
         if !is_own && operation.outcome() == Outcome::Ok && !names_no_hold(operation) {
-            let question = OpenQuestion::of_argument(operation, "its client does not hold the lock with it");
+            let question = OpenQuestion::for_argument(operation, "its client does not hold the lock with it");
             return Some(Unjudged { used_by: WITH_PERMITS, ..question.at_stake(Stake::Open, Stake::None).into() });
         }
     }

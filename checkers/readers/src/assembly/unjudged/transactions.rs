@@ -20,7 +20,7 @@ pub(crate) fn about_steps(history: &History, renaming: &Renaming) -> Option<Open
     // A write that the answer lacks may be the source of what others read.
     let is_read = matches!(step, Item::List(parts) if matches!(parts.iter().next(), Some(Item::Text("r" | "read"))));
     let for_invalid = if is_read { Stake::None } else { Stake::Open };
-    let question = OpenQuestion::of_argument(incomplete, "its answer does not repeat its steps in their order");
+    let question = OpenQuestion::for_argument(incomplete, "its answer does not repeat its steps in their order");
     (renaming.new_name(&question.subject) != Some(IGNORED)).then(|| question.at_stake(Stake::Open, for_invalid))
 }
 

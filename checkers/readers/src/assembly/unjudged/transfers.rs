@@ -30,7 +30,7 @@ pub(crate) fn account_for_transfers(history: &History, renaming: &Renaming, surv
         }
 
         if has_result(transfer) {
-            ask(survey, OpenQuestion::of_unused_result("transfer", transfer.index()));
+            ask(survey, OpenQuestion::for_unused_result("transfer", transfer.index()));
         }
     }
 }
@@ -50,7 +50,7 @@ fn may_be_money(name: &str, content: &Value) -> bool {
     matches!(content, Value::Int(_) | Value::Decimal(_))
         && !is_zero(content)
         && !is_descriptive(name)
-        && !Column::of(name).is_some_and(Column::is_time)
+        && !Column::from_name(name).is_some_and(Column::is_time)
         && !plain(name).ends_with("id")
 }
 

@@ -26,7 +26,7 @@ pub(super) struct Values {
 }
 
 impl Values {
-    pub(crate) fn of(ranges: [Range<usize>; 3]) -> Values {
+    pub(crate) fn new(ranges: [Range<usize>; 3]) -> Values {
         Values { begin: ranges[0].start, lengths: ranges.map(|range| range.len() as u32) }
     }
 

@@ -63,7 +63,7 @@ impl Calls {
         let key = decoded.key.take().unwrap_or_default();
         let (argument, result, outcome) = self.operation(decoded, line)?;
 
-        let values = Values::of([key, argument, result].map(|value| self.timeline.values.append(&value)));
+        let values = Values::new([key, argument, result].map(|value| self.timeline.values.append(&value)));
         self.push(Call { line, client, function, outcome, start: 0, end: None, values }, span);
         Ok(())
     }
@@ -83,7 +83,7 @@ impl Calls {
             Some(key) => record.pack(key, lists),
             None => lists.append(&Value::Nil),
         };
-        let values = Values::of([key, record.pack(&meaning.argument, lists), record.pack(&meaning.completion, lists)]);
+        let values = Values::new([key, record.pack(&meaning.argument, lists), record.pack(&meaning.completion, lists)]);
 
         let outcome = meaning.event_type;
         self.push(Call { line, client, function, outcome, start: 0, end: None, values }, span);

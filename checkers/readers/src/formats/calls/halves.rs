@@ -62,7 +62,7 @@ impl Halves {
 
         let mut fields = vec![(time.to_owned(), self.events.to_string())];
         for field in record.fields.iter().filter(|field| !matches!(&*field.name.to_ascii_lowercase(), "kind" | "id")) {
-            let name = if Column::of(&field.name) == Some(Column::Value) { value } else { field.written() };
+            let name = if Column::from_name(&field.name) == Some(Column::Value) { value } else { field.written() };
             let json = match field.cell {
                 Cell::Json(json) => json.to_owned(),
                 _ => serde_json::json!(field.cell.text()).to_string(),
@@ -80,7 +80,7 @@ impl Halves {
         let missing = || format!("found the return of operation {id} without a call before it");
         let mut call = self.open.remove(&id).ok_or_else(missing)?;
         call.fields.retain(|(name, _)| {
-            Column::of(name) == Some(Column::Process) || fields.iter().all(|(other, _)| other != name)
+            Column::from_name(name) == Some(Column::Process) || fields.iter().all(|(other, _)| other != name)
         });
         fields.retain(|(name, _)| call.fields.iter().all(|(other, _)| other != name));
         call.fields.append(&mut fields);

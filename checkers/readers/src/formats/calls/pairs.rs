@@ -15,7 +15,7 @@ pub(super) fn contain_keys(timeline: &Timeline) -> bool {
             "write" | "put" | "append" => false,
             _ => return false,
         };
-        let [key, argument, result] = call.values.packed(&timeline.values).map(Item::of_packed);
+        let [key, argument, result] = call.values.packed(&timeline.values).map(Item::from_packed);
         let value = if is_read { result } else { argument };
 
         match value.as_pair() {

@@ -23,7 +23,7 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    pub(super) fn of(calls: &mut [Call], functions: &Names, clients: &mut Names) -> Sessions {
+    pub(super) fn new(calls: &mut [Call], functions: &Names, clients: &mut Names) -> Sessions {
         let mut sessions = Sessions { ties_before: vec![0; calls.len()], ..Sessions::default() };
         if are_apart(calls, clients) {
             return sessions;

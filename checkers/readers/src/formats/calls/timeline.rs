@@ -31,7 +31,7 @@ impl Timeline {
         mut self,
         add: &mut dyn FnMut(&mut Batch) -> Result<(), ReadError>,
     ) -> Result<Sessions, ReadError> {
-        let sessions = Sessions::of(&mut self.calls, &self.functions, &mut self.clients);
+        let sessions = Sessions::new(&mut self.calls, &self.functions, &mut self.clients);
 
         let mut moments = in_order(&self.calls, &sessions.ties_before).peekable();
 
@@ -59,7 +59,9 @@ impl Timeline {
         let key = Some(lists.take_packed(key)).filter(|key| !matches!(key, BatchedValue::Nil));
         let value = match function {
             _ if is_return => lists.take_packed(result),
-            "txn" | "send" if let Some(steps) = tools::without_offsets(Item::of_packed(argument)) => lists.take(steps),
+            "txn" | "send" if let Some(steps) = tools::without_offsets(Item::from_packed(argument)) => {
+                lists.take(steps)
+            }
             _ => lists.take_packed(argument),
         };
 

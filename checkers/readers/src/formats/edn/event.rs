@@ -191,7 +191,7 @@ impl<'a> Forms<'a> {
                 Field::Rebalances => rebalances = Some(self.value(at, token, depth)?),
                 Field::Node => {
                     let name = self.value(at, token, depth)?;
-                    node = Item::of_plain(&name).and_then(|name| node_of(name, nodes));
+                    node = Item::from_plain(&name).and_then(|name| node_of(name, nodes));
                 }
                 Field::Final => is_final = self.value(at, token, depth)? == Value::Bool(true),
             }

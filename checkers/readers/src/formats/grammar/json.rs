@@ -205,7 +205,7 @@ mod tests {
             if let Some((event, end)) = event(&text, 0, &mut batch) {
                 // The fast parser does not skip a tab.
                 let slow = text.replacen('{', "{\t", 1);
-                let scanner = Scanner::of(&mut slow.clone(), &VOCABULARY, &USUAL, false);
+                let scanner = Scanner::new(&mut slow.clone(), &VOCABULARY, &USUAL, false);
                 serde_batch.scan(&scanner, &slow, 0, |scan| scan.read(scanner.beginning(), false));
                 let read = serde_batch.events.pop();
                 prop_assert!(read.is_some() && end == text.trim_end().len(), "{text}");

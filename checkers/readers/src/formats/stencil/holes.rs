@@ -73,7 +73,7 @@ enum Parsed {
 
 impl Class {
     /// `None` if no hole can take the place of this cell.
-    pub(crate) fn of(cell: &Cell<'_>, is_time: bool) -> Option<Class> {
+    pub(crate) fn new(cell: &Cell<'_>, is_time: bool) -> Option<Class> {
         let lists = (1..=LONG_LIST).map(|length| Class::List(length, cell.syntax()));
         let classes = match cell {
             Cell::Json(_) => [Class::Integer, Class::Fraction, Class::Quoted].into_iter().chain(lists).collect(),
@@ -82,7 +82,7 @@ impl Class {
         };
 
         let source = cell.source();
-        classes.into_iter().find(|class| Contents::of(source).parse(*class, 0) == Some(source.len()))
+        classes.into_iter().find(|class| Contents::new(source).parse(*class, 0) == Some(source.len()))
     }
 
     /// A content of this class that stands for the hole at a position.
@@ -148,7 +148,7 @@ impl Hole {
 }
 
 impl<'t> Contents<'t> {
-    pub(crate) fn of(text: &'t str) -> Contents<'t> {
+    pub(crate) fn new(text: &'t str) -> Contents<'t> {
         Contents { text, start: 0, holes: Vec::new(), lists: Lists::default(), last_list: None }
     }
 
@@ -210,7 +210,7 @@ impl<'t> Contents<'t> {
         cursor.rest.starts_with(b"[").then_some(())?;
         let end = G::list(cursor, LISTS - 1, &mut self.lists)?;
 
-        let Item::List(items) = Item::of_packed(&self.lists.bytes[begin..]) else { return None };
+        let Item::List(items) = Item::from_packed(&self.lists.bytes[begin..]) else { return None };
         Some(ParsedList { source: cursor.at()..end.at(), packed: begin..self.lists.bytes.len(), length: items.len() })
     }
 

@@ -72,7 +72,7 @@ fn stencil_of(record: &Record<'_>, compared: Option<&str>, decoder: &mut Decoder
         return None;
     }
 
-    let mut tree = Tree::of(&record.fields);
+    let mut tree = Tree::new(&record.fields);
     let watched = if decoder.declared.is_some() { Vec::new() } else { decoder.proposer.watched(&mut tree)? };
     let decoded = mapping.decode(&mut tree).ok()?;
     compared.and_then(|name| tree.find(name)).into_iter().for_each(|node| tree.mark_compared(node));
@@ -112,7 +112,7 @@ impl Sample<'_, '_> {
             return self.tree.children(node).try_for_each(|child| self.find_holes_in(child, depth + 1));
         }
 
-        let Some(class) = Class::of(&cell, self.tree[node].slot.is_some_and(Slot::is_time)) else { return Some(()) };
+        let Some(class) = Class::new(&cell, self.tree[node].slot.is_some_and(Slot::is_time)) else { return Some(()) };
         let is_value = !self.tree[node].slot.is_some_and(Slot::is_time);
         let hole = Hole { class, watch, is_value };
         if hole.admits(cell.source(), self.mapping.missing(), self.decoder) {
@@ -200,7 +200,7 @@ impl Sample<'_, '_> {
             .map(|(field, text)| Named::new(&*self.tree[field].name, self.tree[field].cell.syntax().cell(text)))
             .collect();
 
-        let mut decoded = self.mapping.decode(&mut Tree::of(&probe)).ok()?;
+        let mut decoded = self.mapping.decode(&mut Tree::new(&probe)).ok()?;
         if decoded.may_repeat_result() || decoded.rebalances.is_some() || decoded.is_final {
             return None;
         }
@@ -211,7 +211,7 @@ impl Sample<'_, '_> {
             Some(Marker { value, has_appeared: false })
         };
         let mut markers: Vec<Marker> = self.holes.iter().enumerate().map(marker).collect::<Option<_>>()?;
-        let [key, argument, completion] = values.map(|value| Template::of(&value, &mut markers));
+        let [key, argument, completion] = values.map(|value| Template::new(&value, &mut markers));
 
         for ((_, hole), marker) in self.holes.iter_mut().zip(markers) {
             hole.is_value = marker.has_appeared;

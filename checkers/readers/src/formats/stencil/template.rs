@@ -26,8 +26,8 @@ pub(super) struct Marker {
 
 impl Template {
     /// Replaces the markers in a value by their holes. Returns `None` if the decoder has changed a marker.
-    pub(super) fn of(value: &Value, markers: &mut [Marker]) -> Option<Template> {
-        Part::of(value, markers).map(Template)
+    pub(super) fn new(value: &Value, markers: &mut [Marker]) -> Option<Template> {
+        Part::new(value, markers).map(Template)
     }
 
     /// Stores the value among those of a batch.
@@ -54,7 +54,7 @@ impl Template {
 }
 
 impl Part {
-    fn of(value: &Value, markers: &mut [Marker]) -> Option<Part> {
+    fn new(value: &Value, markers: &mut [Marker]) -> Option<Part> {
         if let Some(hole) = markers.iter().position(|marker| marker.value == *value) {
             markers[hole].has_appeared = true;
             return Some(Part::Hole(hole));
@@ -67,11 +67,11 @@ impl Part {
 
         match value {
             Value::List(items) => {
-                items.iter().map(|item| Part::of(item, markers)).collect::<Option<_>>().map(Part::List)
+                items.iter().map(|item| Part::new(item, markers)).collect::<Option<_>>().map(Part::List)
             }
             Value::Map(entries) => {
                 let items = entries.iter().flat_map(|(key, value)| [key, value]);
-                items.map(|item| Part::of(item, markers)).collect::<Option<_>>().map(Part::Map)
+                items.map(|item| Part::new(item, markers)).collect::<Option<_>>().map(Part::Map)
             }
             _ => None,
         }

@@ -54,7 +54,7 @@ impl Evidence<'_, '_> {
                 "found an operation with an answer, but without an end: expected `end` or a duration".to_owned();
             return Err(self
                 .catalogue
-                .advised(problem, self.tree, leaves, "end", |text| Timestamp::of(text, None).is_some()));
+                .advised(problem, self.tree, leaves, "end", |text| Timestamp::new(text, None).is_some()));
         }
 
         let has_output =
@@ -81,7 +81,7 @@ impl Evidence<'_, '_> {
         let has_truths = function.uses_with(RESULT).any(|one| one.first.as_deref() == Some("true"));
         if has_truths && !needs_answer(&function.name) {
             let new = self.renaming.new_name(OMITTED);
-            let question = OpenQuestion::of_omitted_part(&function.name, "result", &Value::Bool(false));
+            let question = OpenQuestion::for_omitted_part(&function.name, "result", &Value::Bool(false));
             self.ask(new.is_none().then_some(question));
             let answer = if new == Some("info") { Answer::Unknown } else { Answer::Ok };
             return (answer, if new == Some(ZERO) { Some(Lack::Answer("false")) } else { nil });
@@ -89,7 +89,7 @@ impl Evidence<'_, '_> {
 
         let new = if needs_answer(&function.name) { self.renaming.new_name(NO_ANSWER) } else { None };
         if new.is_none() && needs_answer(&function.name) && (self.stated.is_none() || function.of_store.is_some()) {
-            self.ask(OpenQuestion::of_missing_answer(&function.name));
+            self.ask(OpenQuestion::for_missing_answer(&function.name));
         }
         (new.and_then(Answer::named).unwrap_or(Answer::Ok), nil)
     }

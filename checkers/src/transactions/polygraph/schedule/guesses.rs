@@ -131,9 +131,9 @@ mod tests {
             read("test", transactions.iter().map(line).collect::<String>().as_bytes()).expect("it is well-formed");
         let micro = MicroOperations::read(&history, Workload::RwRegister, None).expect("it has transactions");
         let took_effect = vec![true; history.len()];
-        let versions = Versions::of(&history, &micro, Workload::RwRegister, &took_effect, &[]);
+        let versions = Versions::new(&history, &micro, Workload::RwRegister, &took_effect, &[]);
         let mut schedule = Schedule::new(&history, &versions, &took_effect, Kind::Serial, Time::None);
-        let is_found = schedule.complete(&Allowance::of(&crate::Budget::default()));
+        let is_found = schedule.complete(&Allowance::new(&crate::Budget::default()));
         (is_found.is_ok_and(|found| found), schedule.guesses.len())
     }
 

@@ -46,7 +46,7 @@ fn waits_for_others(paths: Paths) -> bool {
 /// before, and that a shard's message may wait for a record that it does not need.
 fn deviations(test: &LoadTest<'_>, seed: u64, is_busy: bool) -> Vec<String> {
     let scenario = Scenario::new(&test.pairing.system().name, &test.mode.name);
-    let sample = Sample::of(&test.run(test.draw(&scenario, seed).unwrap()).unwrap(), test);
+    let sample = Sample::new(&test.run(test.draw(&scenario, seed).unwrap()).unwrap(), test);
     let paths = test.paths().unwrap();
     let one_in = if waits_for_others(paths) { 2 } else { 10 };
 

@@ -53,7 +53,7 @@ pub(crate) fn all() -> &'static [Kept] {
 
 impl Kept {
     /// Keeps a plan. `is_drawn` says that its operations are still those of its seed.
-    pub(crate) fn of(plan: &Plan, is_drawn: bool) -> Kept {
+    pub(crate) fn new(plan: &Plan, is_drawn: bool) -> Kept {
         let steps = |client: &ClientPlan| {
             client.operations.iter().map(|step| (step.after_ms, step.operation.clone())).collect()
         };

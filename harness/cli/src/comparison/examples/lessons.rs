@@ -90,7 +90,7 @@ impl Lesson {
 
         // The anomaly alone need not prove it: a wrong total may also come from a read without a snapshot.
         let is_broken = breach(&run.record, self.guarantee).is_some();
-        (is_broken && self.is_in(&Kept::of(&run.plan, false))).then_some(anomaly)
+        (is_broken && self.is_in(&Kept::new(&run.plan, false))).then_some(anomaly)
     }
 }
 

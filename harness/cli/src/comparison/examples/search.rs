@@ -71,7 +71,7 @@ pub(crate) fn try_textbook(trial: &Trial<'_>, examples: &mut Examples) -> Vec<Ke
             let Some(reduced) = gains.then(|| reduce(trial, &run, name, TEXTBOOK_REDUCTIONS)).flatten() else {
                 continue;
             };
-            found.extend(examples.replay(trial, [Kept::of(&reduced, false)].iter()).into_iter().cloned());
+            found.extend(examples.replay(trial, [Kept::new(&reduced, false)].iter()).into_iter().cloned());
         }
     }
     found
@@ -96,7 +96,7 @@ pub(crate) fn search(trial: &Trial<'_>, examples: &mut Examples, effort: Effort)
                     continue;
                 };
                 let is_drawn = reduced.operations() > MAX_OPERATIONS;
-                let kept = Kept::of(if is_drawn { &run.plan } else { &reduced }, is_drawn);
+                let kept = Kept::new(if is_drawn { &run.plan } else { &reduced }, is_drawn);
                 if size(&reduced) <= SMALL || trial.pairings().all(Pairing::has_open_load) {
                     examples.replay(trial, [&kept].into_iter());
                     found.push(kept);

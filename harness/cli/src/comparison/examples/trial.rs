@@ -31,7 +31,7 @@ pub(crate) enum Grade {
 }
 
 impl Grade {
-    pub(crate) fn of_lesson(position: usize) -> Grade {
+    pub(crate) fn for_lesson(position: usize) -> Grade {
         Grade::Textbook(Reverse(position))
     }
 }
@@ -119,7 +119,7 @@ impl<'a> Trial<'a> {
         let anomaly = breach(&run.record, guarantee)?;
         Some(match lessons::shown_by(run, guarantee) {
             _ if !self.is_clear(run, guarantee, &anomaly) => Grade::Misleading,
-            Some(shown) => Grade::of_lesson(shown.position),
+            Some(shown) => Grade::for_lesson(shown.position),
             None => Grade::Clear,
         })
     }
@@ -132,7 +132,7 @@ impl<'a> Trial<'a> {
         let is_apt = guarantee == WRITES_KEPT || run.plan.workload.name != "set" || self.shows_reads("set");
         let mut levels = self.mode.claims.iter().filter_map(|claim| claim.level());
         let shows_own_writes = levels.any(|level| level.implies(Level::ReadYourWrites));
-        is_apt && !(shows_own_writes && Reads::of(&run.execution.history).misses_own_write_among(&anomaly.operations))
+        is_apt && !(shows_own_writes && Reads::new(&run.execution.history).misses_own_write_among(&anomaly.operations))
     }
 
     /// True if the reads of a workload show the consistency of the mode. A mode with registers may store a set in one,
@@ -156,7 +156,7 @@ impl<'a> Trial<'a> {
 fn missed_write(run: &JudgedRun, guarantee: &str) -> Option<AnomalyRecord> {
     // Later writes only test the recovery, and are not in the plan.
     let history = &run.execution.history;
-    let reads = Reads::of(history).with_writes_before(run.record.phases.healed);
+    let reads = Reads::new(history).with_writes_before(run.record.phases.healed);
 
     let miss = if guarantee == BOUNDED.name {
         reads.first_too_stale(BOUNDED, BOUND_MS)?

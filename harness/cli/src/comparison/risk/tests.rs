@@ -51,7 +51,7 @@ impl Disaster {
         let failure = &Failure::Region("a".to_owned());
         let test = LoadTest { pairing, mode, design: pairing.design(name), setting, load, failure };
         let run = test.run(test.draw(&Scenario::new(system, name), seed).unwrap()).unwrap();
-        (Sample::of(&run, &test), run)
+        (Sample::new(&run, &test), run)
     }
 }
 

@@ -20,7 +20,7 @@ pub(crate) fn messages(tap: &Tap, passages: &[Passage], nodes: &[String], places
         passages,
         nodes,
         places,
-        calls: Calls::of(tap, passages),
+        calls: Calls::new(tap, passages),
         late: late_passages(tap, passages),
     };
     let mut messages: Vec<(usize, Message)> = Vec::new();

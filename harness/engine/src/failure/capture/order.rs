@@ -21,7 +21,7 @@ pub(crate) struct Calls<'a> {
 }
 
 impl<'a> Calls<'a> {
-    pub(crate) fn of(tap: &'a Tap, passages: &[Passage]) -> Calls<'a> {
+    pub(crate) fn new(tap: &'a Tap, passages: &[Passage]) -> Calls<'a> {
         let mut calls = Calls::default();
         if tap.chronicle.marks.is_empty() {
             return calls;

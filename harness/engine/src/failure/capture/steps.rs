@@ -95,7 +95,7 @@ struct Reading<'a> {
 }
 
 impl Reading<'_> {
-    fn of(pair: &[Mark]) -> Option<Reading<'_>> {
+    fn from_pair(pair: &[Mark]) -> Option<Reading<'_>> {
         let [read, next] = pair else { return None };
         let (Act::Read(head, _), Act::Step(_, Note::Began { process, input, .. })) = (&read.act, &next.act) else {
             return None;
@@ -108,8 +108,10 @@ impl<'a> Linker<'a> {
     /// Both processes of a node may read one datagram. The traffic has only the later read.
     fn share_datagrams_of_twins(&mut self, marks: &[Mark]) {
         for (position, pair) in marks.windows(2).enumerate() {
-            let Some(own) = Reading::of(pair).filter(|own| !self.messages.contains_key(&own.order)) else { continue };
-            let later = marks[position..].windows(2).take(TWIN_LAG).filter_map(Reading::of);
+            let Some(own) = Reading::from_pair(pair).filter(|own| !self.messages.contains_key(&own.order)) else {
+                continue;
+            };
+            let later = marks[position..].windows(2).take(TWIN_LAG).filter_map(Reading::from_pair);
             let mut twins = later.filter(|other| other.process != own.process && other.datagram == own.datagram);
 
             if let Some(messages) = twins.find_map(|twin| self.messages.get(&twin.order)) {

@@ -23,7 +23,7 @@ pub(crate) fn counterpart<'a>(
     own: &JudgedRun,
     other: &'a JudgedRun,
 ) -> Option<Operation<'a>> {
-    let wanted = Request::of(operation, own);
+    let wanted = Request::new(operation, own);
     let (here, there) = (operations_for(&wanted, own), operations_for(&wanted, other));
     if here.len() == there.len() {
         return here.iter().position(|known| known.index() == operation.index()).map(|nth| there[nth]);
@@ -33,7 +33,7 @@ pub(crate) fn counterpart<'a>(
 }
 
 fn operations_for<'a>(request: &Request<'_>, run: &'a JudgedRun) -> Vec<Operation<'a>> {
-    run.execution.history.operations().filter(|operation| Request::of(*operation, run) == *request).collect()
+    run.execution.history.operations().filter(|operation| Request::new(*operation, run) == *request).collect()
 }
 
 /// The parts of an operation that do not depend on timing.
@@ -48,7 +48,7 @@ struct Request<'a> {
 }
 
 impl<'a> Request<'a> {
-    fn of(operation: Operation<'a>, run: &JudgedRun) -> Request<'a> {
+    fn new(operation: Operation<'a>, run: &JudgedRun) -> Request<'a> {
         Request {
             client: operation.process() as usize % run.plan.clients.len().max(1),
             is_after_faults: operation.invoked_at() >= Some(run.record.phases.healed),

@@ -42,7 +42,7 @@ const NOUNS: [(&str, &str); 6] = [
 
 /// Sets [`Step::rank`] up to the failure, and marks the changes of the topic.
 pub(crate) fn rank(traffic: &mut Traffic, run: &JudgedRun, cause: &Cause) {
-    let Some(slice) = Slice::of(traffic, run, cause) else { return };
+    let Some(slice) = Slice::new(traffic, run, cause) else { return };
     let distances = slice.distances();
     let ranks = slice.ranks(&distances);
     let unrelated = Vec::from_iter(slice.steps.iter().zip(distances).map(|(step, far)| slice.is_unrelated(step, far)));
@@ -73,7 +73,7 @@ struct Slice<'a> {
 type Sort<'a> = (Option<&'a str>, &'a [String], Vec<(&'a str, bool, bool)>);
 
 impl<'a> Slice<'a> {
-    fn of(traffic: &'a Traffic, run: &'a JudgedRun, cause: &Cause) -> Option<Slice<'a>> {
+    fn new(traffic: &'a Traffic, run: &'a JudgedRun, cause: &Cause) -> Option<Slice<'a>> {
         traffic.steps.first()?;
         let anomaly = run.record.anomalies.iter().find(|anomaly| anomaly.claimed)?;
         let proof = &anomaly.operations[..];

@@ -26,7 +26,7 @@ impl Keeper<'_> {
         let early = self.failing(Plan { quiet_ms: 0, ..reduced.plan.clone() });
         let small = early.as_ref().unwrap_or(reduced);
         let kept =
-            KeptFailure { runs: affordable(small, budget), ends_early: early.is_some(), ..KeptFailure::of(reduced) };
+            KeptFailure { runs: affordable(small, budget), ends_early: early.is_some(), ..KeptFailure::new(reduced) };
 
         let Some(large) = original.map(|run| self.without_aftermath(run)) else { return kept };
         let quarters = if self.failures(&large, budget) > self.failures(small, budget) { 3 } else { 1 };
@@ -63,7 +63,7 @@ impl Keeper<'_> {
     }
 
     fn without_aftermath(&self, run: JudgedRun) -> JudgedRun {
-        let failed_at = Failure::of(&run).and_then(|failure| failure.complete_at(&run));
+        let failed_at = Failure::from_run(&run).and_then(|failure| failure.complete_at(&run));
         let stop_ms = failed_at.map(|at| at / MILLISECOND + SLACK_MS).filter(|stop_ms| *stop_ms < run.plan.stop_ms);
         stop_ms.and_then(|stop_ms| self.failing(until(&run, stop_ms))).unwrap_or(run)
     }

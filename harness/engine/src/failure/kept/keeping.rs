@@ -87,15 +87,15 @@ impl Keeper<'_> {
 
     fn kept_failure(&self, failing: &JudgedRun, original: Option<Plan>) -> KeptFailure {
         if !repeats(self.pairing, &failing.plan) {
-            return KeptFailure::of(failing);
+            return KeptFailure::new(failing);
         }
         // A probe aims at its requests, whatever their timing.
         if failing.plan.probe().is_some() {
-            return KeptFailure { runs: 1, ..KeptFailure::of(failing) };
+            return KeptFailure { runs: 1, ..KeptFailure::new(failing) };
         }
         if self.pairing.is_real() {
             let original = original.map(|plan| Original { runs: FEW_RUNS, plan: renamed(&plan) });
-            return KeptFailure { original, ..KeptFailure::of(failing) };
+            return KeptFailure { original, ..KeptFailure::new(failing) };
         }
         if failing.record.is_reduced() {
             return self.within_budget(failing, original.and_then(|plan| self.pairing.run(plan).ok()).filter(fails));
@@ -162,11 +162,11 @@ fn original_of(file: &Path) -> Option<Plan> {
 }
 
 impl KeptFailure {
-    pub(super) fn of(failing: &JudgedRun) -> KeptFailure {
+    pub(super) fn new(failing: &JudgedRun) -> KeptFailure {
         let anomaly = failing.record.anomalies.iter().find(|anomaly| anomaly.claimed);
         KeptFailure {
             failure: anomaly.map(|anomaly| format!("{}: {:.300}", anomaly.name, anomaly.sentence)).unwrap_or_default(),
-            needs: Needs::of(failing),
+            needs: Needs::new(failing),
             runs: FEW_RUNS,
             ..KeptFailure::around(&failing.record, renamed(&failing.plan), None)
         }
@@ -179,7 +179,7 @@ impl KeptFailure {
             failure: String::new(),
             test: None,
             accepted: None,
-            needs: Needs::of_record(record),
+            needs: Needs::from_record(record),
             runs: NEARBY as u16,
             plan,
             ends_early: false,

@@ -114,12 +114,15 @@ impl KeptFailure {
 }
 
 impl Needs {
-    pub(super) fn of(run: &JudgedRun) -> Needs {
+    pub(super) fn new(run: &JudgedRun) -> Needs {
         let operations = run.execution.history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
-        Needs { operations: distinct(operations.map(|one| one.function()).collect()), ..Needs::of_record(&run.record) }
+        Needs {
+            operations: distinct(operations.map(|one| one.function()).collect()),
+            ..Needs::from_record(&run.record)
+        }
     }
 
-    pub(super) fn of_record(record: &RunRecord) -> Needs {
+    pub(super) fn from_record(record: &RunRecord) -> Needs {
         let claims = record.claims.iter().filter(|claim| claim.verdict == VerdictWord::Invalid);
         let faults = record.applied_faults.iter().filter(|fault| fault.began.is_some());
         Needs {
@@ -130,7 +133,7 @@ impl Needs {
     }
 
     fn remove_all_of(&mut self, run: &JudgedRun) {
-        let met = Needs::of(run);
+        let met = Needs::new(run);
         let held = || run.record.claims.iter().filter(|claim| claim.verdict == VerdictWord::Valid);
         self.claims.retain(|name| held().all(|held| held.claim != *name));
         self.faults.retain(|name| !met.faults.contains(name));

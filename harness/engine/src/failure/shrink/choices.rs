@@ -74,7 +74,7 @@ impl Search<'_> {
 
         if !self.best.has_programs() {
             self.budget.runs += RUNS;
-            self.budget.simulated_ms += Budget::of(RUNS).simulated_ms;
+            self.budget.simulated_ms += Budget::new(RUNS).simulated_ms;
         }
         let choices = self.best.execution.choices.clone();
         self.try_machines(|machines| {

@@ -29,7 +29,7 @@ pub(crate) struct Symptom {
 }
 
 impl Symptom {
-    fn of(anomaly: &AnomalyRecord, run: &JudgedRun) -> Symptom {
+    fn new(anomaly: &AnomalyRecord, run: &JudgedRun) -> Symptom {
         let name = anomaly.operations.is_empty().then(|| anomaly.name.clone());
         Symptom {
             breaks: anomaly.breaks.clone(),
@@ -40,7 +40,7 @@ impl Symptom {
 
     /// Also tells a stale read from a lost write, and the exits of programs from each other.
     pub(crate) fn exact(anomaly: &AnomalyRecord, run: &JudgedRun) -> Symptom {
-        let Symptom { breaks, reason, .. } = Symptom::of(anomaly, run);
+        let Symptom { breaks, reason, .. } = Symptom::new(anomaly, run);
         let reason = reason.or_else(|| run.execution.programs.reasons.get(&anomaly.sentence).cloned());
         Symptom { breaks, name: Some(anomaly.name.clone()), reason }
     }
@@ -57,7 +57,7 @@ impl Symptom {
     /// The anomaly with this symptom. A broken invariant never matches a violation that clients observed, even if both
     /// break the same claim.
     fn shown_by<'r>(&self, run: &'r JudgedRun) -> Option<&'r AnomalyRecord> {
-        claimed(run).find(|anomaly| Symptom::of(anomaly, run) == *self)
+        claimed(run).find(|anomaly| Symptom::new(anomaly, run) == *self)
     }
 }
 
@@ -88,14 +88,14 @@ fn ends_overload(smaller: &JudgedRun, larger: &JudgedRun) -> bool {
 
 impl Failure {
     /// The most significant anomaly of a run.
-    pub fn of(run: &JudgedRun) -> Option<Failure> {
-        Some(Failure { first: Symptom::of(claimed(run).next()?, run), harm: None })
+    pub fn from_run(run: &JudgedRun) -> Option<Failure> {
+        Some(Failure { first: Symptom::new(claimed(run).next()?, run), harm: None })
     }
 
-    /// Like [`Failure::of`], together with the first violation that clients observed.
+    /// Like [`Failure::from_run`], together with the first violation that clients observed.
     pub fn with_harm(run: &JudgedRun) -> Option<Failure> {
-        let Failure { first, .. } = Failure::of(run)?;
-        let harm = claimed(run).find(|anomaly| !anomaly.operations.is_empty()).map(|harm| Symptom::of(harm, run));
+        let Failure { first, .. } = Failure::from_run(run)?;
+        let harm = claimed(run).find(|anomaly| !anomaly.operations.is_empty()).map(|harm| Symptom::new(harm, run));
         Some(Failure { harm: harm.filter(|harm| *harm != first), first })
     }
 

@@ -11,7 +11,7 @@ use crate::catalogue::{JudgedRun, Pairing};
 const MAX_TRIED_NODES: usize = 3;
 
 pub(super) fn shrink(pairing: &dyn Pairing, failing: &JudgedRun, effort: Effort) -> Option<JudgedRun> {
-    let failure = Failure::of(failing)?;
+    let failure = Failure::from_run(failing)?;
     let probe = failing.plan.probe()?;
     let whole = Plan { name: reduced_name(&failing.record.run), ..failing.plan.clone() };
 

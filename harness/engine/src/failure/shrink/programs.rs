@@ -26,7 +26,7 @@ const MAX_TIED: usize = 3;
 const TRIED_STEPS: u32 = 3;
 
 impl Budget {
-    pub(super) fn of_programs(runs: usize) -> Budget {
+    pub(super) fn for_programs(runs: usize) -> Budget {
         Budget { runs: runs.div_ceil(COST), simulated_ms: u64::MAX, may_rise: false, work: runs as u64 * STEPS_PER_RUN }
     }
 }

@@ -60,7 +60,7 @@ pub(crate) unsafe extern "C" fn socket(domain: c_int, kind: c_int, protocol: c_i
         };
     }
     let open = match kind & TYPE {
-        _ if is_unix_stream(domain, kind) => Some(Open::of_unix(Unix::default())),
+        _ if is_unix_stream(domain, kind) => Some(Open::from_unix(Unix::default())),
         known @ (libc::SOCK_STREAM | libc::SOCK_DGRAM) if is_internet => {
             network().and_then(|network| network.socket(known == libc::SOCK_STREAM)).map(Open::new)
         }
@@ -81,7 +81,7 @@ pub(crate) unsafe extern "C" fn socketpair(domain: c_int, kind: c_int, protocol:
     if !is_unix_stream(domain, kind) {
         return done(Err(refuse(domain, kind)));
     }
-    let descriptors = Unix::pair().map(|end| descriptor_of(Open::of_unix(end), kind));
+    let descriptors = Unix::pair().map(|end| descriptor_of(Open::from_unix(end), kind));
     // SAFETY: the last argument of `socketpair` has room for two descriptors.
     unsafe { into.cast::<[c_int; 2]>().write(descriptors) };
     0

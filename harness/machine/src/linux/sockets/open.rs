@@ -70,7 +70,7 @@ impl Open {
         }
     }
 
-    pub(crate) fn of_unix(unix: Unix) -> Open {
+    pub(crate) fn from_unix(unix: Unix) -> Open {
         Open { unix: Some(unix.clone()), ..Open::new(Box::new(unix)) }
     }
 
@@ -135,7 +135,7 @@ impl Open {
     pub(crate) fn accept(&self) -> io::Result<(Open, Address)> {
         let mut context = Context::from_waker(&self.reader);
         if let Some(unix) = &self.unix {
-            return Ok((Open::of_unix(self.now(unix.poll_next(&context))?), Address::Unix(Vec::new())));
+            return Ok((Open::from_unix(self.now(unix.poll_next(&context))?), Address::Unix(Vec::new())));
         }
         let established = lock(&self.backlog).as_mut().and_then(VecDeque::pop_front);
         let (socket, from) = established.unwrap_or_else(|| self.now(self.socket.poll_accept(&mut context)))?;

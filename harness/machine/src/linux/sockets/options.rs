@@ -31,7 +31,7 @@ pub enum OptionPolicy {
 }
 
 impl OptionPolicy {
-    pub fn of(level: c_int, name: c_int) -> OptionPolicy {
+    pub fn new(level: c_int, name: c_int) -> OptionPolicy {
         match (level, name) {
             _ if is_hint(level, name) => OptionPolicy::Stubbed,
             (IPPROTO_TCP, TCP_INFO) => OptionPolicy::Stubbed,
@@ -100,7 +100,7 @@ enum Values {
 }
 
 impl Values {
-    fn of(level: c_int, name: c_int) -> io::Result<Values> {
+    fn new(level: c_int, name: c_int) -> io::Result<Values> {
         Values::find(level, name).ok_or_else(|| unsupported(&OptionPolicy::describe(level, name)))
     }
 
@@ -171,7 +171,7 @@ impl StoredOptions {
             return Err(error(ENOPROTOOPT));
         }
 
-        let stored = match (Values::of(level, name)?, number_in(value)) {
+        let stored = match (Values::new(level, name)?, number_in(value)) {
             (Values::Flag { .. }, Some(number)) => bytes_of((number != 0).into()),
             (Values::Number { least, most, .. }, Some(number)) if (least..=most).contains(&number) => bytes_of(number),
             (Values::Buffer { least, .. }, Some(size)) => bytes_of(least.max(2 * size.clamp(0, LARGEST_BUFFER))),
@@ -197,7 +197,7 @@ impl StoredOptions {
             return Ok(stored.clone());
         }
 
-        Ok(match Values::of(level, name)? {
+        Ok(match Values::new(level, name)? {
             Values::Flag { default } => bytes_of(default.into()),
             Values::Number { default, .. } | Values::Hint { default } => bytes_of(default),
             Values::Buffer { default, .. } => bytes_of(default as c_int),

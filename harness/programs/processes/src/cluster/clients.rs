@@ -172,7 +172,7 @@ impl ClientPool {
         let mut supports = Supports::default();
         let mut accept = |reply: &Json| {
             bodies::check_type(&init, reply)?;
-            supports = Supports::of(reply)?;
+            supports = Supports::new(reply)?;
             Ok(())
         };
         process

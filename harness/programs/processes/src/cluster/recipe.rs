@@ -128,10 +128,10 @@ pub(crate) fn check(definition: &Definition, plan: &Plan, kinds: &[Kind]) -> Res
         }
     }
     let tests = Vec::from_iter(definition.tests.iter().map(|test| test.name.as_str()));
-    for start in plan.clients.iter().flat_map(|client| &client.operations).filter_map(Start::of) {
+    for start in plan.clients.iter().flat_map(|client| &client.operations).filter_map(Start::from_step) {
         definition::position("test", &start.test, &tests)?;
     }
-    Recipe::of_all(definition, &plan.system.mode, &nowhere(&plan.nodes), &Circumstances::default()).map(drop)
+    Recipe::for_nodes(definition, &plan.system.mode, &nowhere(&plan.nodes), &Circumstances::default()).map(drop)
 }
 
 /// A command with the client's environment, for a program that runs without a cluster.
@@ -159,16 +159,16 @@ fn nowhere(names: &[String]) -> Vec<Address> {
 }
 
 impl Recipe {
-    pub(crate) fn of_all(
+    pub(crate) fn for_nodes(
         definition: &Definition,
         mode: &str,
         nodes: &[Address],
         run: &Circumstances,
     ) -> Result<Vec<Recipe>, Error> {
-        (0..nodes.len()).map(|own| Recipe::of(Placeholders { definition, mode, nodes, run, own })).collect()
+        (0..nodes.len()).map(|own| Recipe::new(Placeholders { definition, mode, nodes, run, own })).collect()
     }
 
-    fn of(values: Placeholders<'_>) -> Result<Recipe, Error> {
+    fn new(values: Placeholders<'_>) -> Result<Recipe, Error> {
         let Placeholders { definition, nodes, own, .. } = values;
         let address = &nodes[own];
         let role = values.role();

@@ -63,7 +63,7 @@ impl<'a> Servers<'a> {
     ) -> Result<Servers<'a>, Error> {
         let count = plan.nodes.len();
         let compared = plan.terms.map(|terms| definition.detecting_after(terms.policy.detect_ms));
-        let mut recipes = Recipe::of_all(
+        let mut recipes = Recipe::for_nodes(
             compared.as_ref().unwrap_or(definition),
             &plan.system.mode,
             &hosts.addresses[..count],

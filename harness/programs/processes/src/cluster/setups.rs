@@ -48,7 +48,7 @@ pub(crate) fn run_all(project: &Path, nodes: &[String], recipes: &[Recipe], date
     let mut outcome = Outcome { archives: vec![None; nodes.len()], layer: Layer::default() };
     for (node, setup) in setups.iter().enumerate().filter(|(_, setup)| !setup.is_empty()) {
         let surroundings =
-            Surroundings { layer: outcome.layer.clone(), earliest_date: date, ..Surroundings::of_setup(project) };
+            Surroundings { layer: outcome.layer.clone(), earliest_date: date, ..Surroundings::for_setup(project) };
         if let Some((archive, layer)) = on_own_thread(|| run_alone(setup, node, nodes, surroundings).ok()) {
             outcome.archives[node] = Some(archive.into());
             outcome.layer = layer;

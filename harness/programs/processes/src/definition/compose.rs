@@ -174,7 +174,7 @@ impl Services {
         let images = find_images(&project, files, archives)?;
         services.secrets = secrets::collect(&project, &images);
         for (name, keys) in &project.services {
-            let service = Service::of(name, &project, &images).map_err(of_service(name))?;
+            let service = Service::new(name, &project, &images).map_err(of_service(name))?;
             if let Some(other) = services.all.iter().find(|other| other.role == service.role) {
                 return Err(Invalid(format!("{} and {name} would both be the node {}", other.name, other.role)));
             }

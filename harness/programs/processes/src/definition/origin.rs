@@ -17,11 +17,11 @@ impl Origin {
     pub fn named(name: &str) -> Origin {
         match ComposeName::parse(name) {
             Some(ComposeName { file, command }) => Origin { file, command, claims: Vec::new() },
-            None => Origin::of_file(name),
+            None => Origin::from_file(name),
         }
     }
 
-    pub(crate) fn of_file(file: &str) -> Origin {
+    pub(crate) fn from_file(file: &str) -> Origin {
         Origin { file: file.to_owned(), ..Origin::default() }
     }
 

@@ -149,7 +149,7 @@ impl Role {
     }
 
     /// The keys of the system file take precedence over those of the service.
-    fn of_service(service: &Arc<Service>, table: Node) -> Role {
+    fn for_service(service: &Arc<Service>, table: Node) -> Role {
         let node = Node {
             after: Some(table.after.clone().unwrap_or_else(|| service.after.clone())),
             restart: table.restart.or(Some(service.restart)),
@@ -337,7 +337,7 @@ impl Definition {
         let mut role = match (&table.include, service) {
             (Some(_), Some(_)) => return Err(Invalid("a service has its image, so leave out `include`".to_owned())),
             (Some(server), None) => Role::included(server, table.clone(), count)?,
-            (None, Some(service)) => Role::of_service(service, table.clone()),
+            (None, Some(service)) => Role::for_service(service, table.clone()),
             (None, None) if table.start.is_some() => Role { node: table.clone(), ..self.plain_role() },
             (None, None) => {
                 return Err(Invalid(r#"it lacks `start`, or a server such as include = "postgres""#.to_owned()));

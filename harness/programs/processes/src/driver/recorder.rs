@@ -161,7 +161,7 @@ impl Recorder {
             nodes: plan.nodes.clone(),
             secrets: Arc::default(),
             clients: Rc::new(clients.recording_steps()),
-            nemesis: RefCell::new(Nemesis::of(plan)),
+            nemesis: RefCell::new(Nemesis::from_plan(plan)),
             began: OnceCell::new(),
             trace: RefCell::default(),
             findings: RefCell::default(),
@@ -462,7 +462,7 @@ impl Recorder {
 
     /// The recording. An aborted run has the reason as its doubt.
     pub(crate) fn finish(&self) -> Ran {
-        let mut execution = Execution::of(self.history(), self.trace.take(), self.phases.take());
+        let mut execution = Execution::new(self.history(), self.trace.take(), self.phases.take());
         execution.quiet = self.clients.last_round();
         execution.record_ending(self.ended.take());
         execution.messages = self.packets.get();

@@ -19,6 +19,6 @@ pub(crate) fn measure(plan: &Plan, faults: &[FaultRecord]) -> Severity {
     let important = IMPORTANT.iter().filter(|kind| kind.is_felt_by(plan.nodes.len()));
     Severity {
         important: important.map(|kind| kind.name().to_owned()).collect(),
-        ..Severity::of_faults(faults, outage_of)
+        ..Severity::for_faults(faults, outage_of)
     }
 }

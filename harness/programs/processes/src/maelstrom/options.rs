@@ -22,7 +22,7 @@ fn nemeses() -> Vec<Kind> {
     const FIRST: [Kind; 7] =
         [Kind::Partition, Kind::Kill, Kind::Crash, Kind::Pause, Kind::OneWay, Kind::Duplicate, Kind::LateMessage];
 
-    let others = Kind::of(Injector::Maelstrom).into_iter().filter(|kind| !FIRST.contains(kind));
+    let others = Kind::supported_by(Injector::Maelstrom).into_iter().filter(|kind| !FIRST.contains(kind));
     FIRST.into_iter().chain(others).collect()
 }
 

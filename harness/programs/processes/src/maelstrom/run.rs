@@ -275,7 +275,7 @@ impl MaelstromNodes<'_> {
     /// Reads the set or the counter of a node, without recording that.
     async fn peek(&self, node: usize) -> Option<Value> {
         let session = Session { transport: self.transport(), client: node as u32 };
-        match self.workload.perform(&session, None, &Request::of(Operation::Read)).await {
+        match self.workload.perform(&session, None, &Request::new(Operation::Read)).await {
             Outcome::Ok(answer) => Some(answer.value),
             Outcome::Fail(_) | Outcome::Info(_) => None,
         }

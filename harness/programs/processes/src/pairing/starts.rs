@@ -24,7 +24,7 @@ pub(crate) struct Starts<'a> {
 }
 
 impl<'a> Starts<'a> {
-    pub(crate) fn of(definition: &'a Definition, plan: &Plan) -> Starts<'a> {
+    pub(crate) fn new(definition: &'a Definition, plan: &Plan) -> Starts<'a> {
         Starts { tests: definition.tests_of(plan), is_whole_load: definition.has_only_tests(), clients: None }
     }
 

@@ -242,7 +242,7 @@ fn step(step: &Step) -> Json {
 mod tests {
     use super::*;
 
-    fn of<B: Body>(operation: &B, reply: Json) -> Result<Outcome<B::Result>, ProtocolError> {
+    fn new<B: Body>(operation: &B, reply: Json) -> Result<Outcome<B::Result>, ProtocolError> {
         outcome(operation, &operation.request(), &reply)
     }
 

@@ -22,7 +22,7 @@ pub(crate) struct Start {
 }
 
 impl Start {
-    pub(crate) fn of(step: &shakedown_simulator::plan::Step) -> Option<Start> {
+    pub(crate) fn from_step(step: &shakedown_simulator::plan::Step) -> Option<Start> {
         step.operation.get("test")?;
         Start::deserialize(&step.operation).ok()
     }
@@ -48,17 +48,17 @@ type Steps = Result<Vec<Vec<Step>>, PlanError>;
 
 /// Decodes the steps of a plan. `decode` gets it without the starts.
 pub(crate) fn with_starts(plan: &Plan, decode: fn(&Plan) -> Steps) -> Steps {
-    if plan.clients.iter().flat_map(|client| &client.operations).all(|step| Start::of(step).is_none()) {
+    if plan.clients.iter().flat_map(|client| &client.operations).all(|step| Start::from_step(step).is_none()) {
         return decode(plan);
     }
 
     let mut without = plan.clone();
-    without.clients.iter_mut().for_each(|client| client.operations.retain(|step| Start::of(step).is_none()));
+    without.clients.iter_mut().for_each(|client| client.operations.retain(|step| Start::from_step(step).is_none()));
 
     let mut all = decode(&without)?;
     for (steps, client) in all.iter_mut().zip(&plan.clients) {
         for (position, step) in client.operations.iter().enumerate() {
-            if let Some(start) = Start::of(step) {
+            if let Some(start) = Start::from_step(step) {
                 steps.insert(position, Step { after_ms: step.after_ms, at: None, operation: Box::new(Aside(start)) });
             }
         }

@@ -30,7 +30,7 @@ pub(crate) struct Supports {
 
 impl Supports {
     /// Ignores unknown names, which may be those of a later release.
-    pub(crate) fn of(init_ok: &Json) -> Result<Supports, ProtocolError> {
+    pub(crate) fn new(init_ok: &Json) -> Result<Supports, ProtocolError> {
         if init_ok.get("supports").is_none() {
             return Ok(Supports::default());
         }
@@ -168,7 +168,7 @@ mod tests {
         let accepted = |init_ok: Json| {
             plain.edited(|plan| {
                 plan.workload.values.offer = Some(Offer { most_bytes: 100, deletes: true });
-                Supports::of(&init_ok).unwrap().accept_offer(plan);
+                Supports::new(&init_ok).unwrap().accept_offer(plan);
             })
         };
 

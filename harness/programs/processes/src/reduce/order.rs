@@ -20,13 +20,13 @@ pub(crate) struct Order<'a> {
 }
 
 impl<'a> Order<'a> {
-    pub(crate) fn of(failing: &'a JudgedRun, shortens_faults: bool) -> Order<'a> {
+    pub(crate) fn new(failing: &'a JudgedRun, shortens_faults: bool) -> Order<'a> {
         // A failover takes another time in each run, so the plan still waits for it. It waits for no write, since cuts
         // remove writes.
         let waits = failing.plan.waits().map(|waits| Waits { serve_ms: 0, ..waits });
         let mut plan = failing.plan_with_times();
         plan.set_waits(waits);
-        let failure = Failure::of(failing).expect("the run has broken a claim");
+        let failure = Failure::from_run(failing).expect("the run has broken a claim");
         Order { run: failing, plan, failure, shortens_faults }
     }
 

@@ -37,7 +37,7 @@ fn has_cause(plan: &Plan) -> bool {
 
 /// The records of faults that began and ended as planned.
 fn punctual_faults(plan: &Plan) -> Vec<FaultRecord> {
-    let mut records = Nemesis::of(plan).records();
+    let mut records = Nemesis::from_plan(plan).records();
     for (record, fault) in records.iter_mut().zip(&plan.faults) {
         let Onset::At { at_ms } = fault.begins else { continue };
         record.began = Some(at_ms * MILLISECOND);
@@ -91,7 +91,7 @@ impl Pairing for Flaky {
     }
 
     fn run_for(&self, plan: Plan, _: Purpose<'_>) -> Result<JudgedRun, PlanError> {
-        let mut execution = Execution::of(HistoryBuilder::new().finish(), Vec::new(), Phases::default());
+        let mut execution = Execution::new(HistoryBuilder::new().finish(), Vec::new(), Phases::default());
         execution.faults = punctual_faults(&plan);
         execution.programs.stop_ms = plan.stop_ms;
         let mut record = judge_by(&plan, plan.content_hash(), &self.info.modes[0], &[], &execution);
@@ -153,7 +153,7 @@ fn failing_run(busy_ms: &[Range<u64>]) -> JudgedRun {
 #[test]
 fn a_pause_makes_up_for_a_removed_operation_that_was_slow() {
     let run = failing_run(&[10..15, 25..525, 535..540]);
-    let smaller = Order::of(&run, false).candidates().without_operations(&[1]);
+    let smaller = Order::new(&run, false).candidates().without_operations(&[1]);
 
     assert_eq!(
         smaller.clients[0].operations,
@@ -164,7 +164,7 @@ fn a_pause_makes_up_for_a_removed_operation_that_was_slow() {
 #[test]
 fn only_long_gaps_shrink() {
     let run = failing_run(&[300..300, 5_000..5_000]);
-    let order = Order::of(&run, false);
+    let order = Order::new(&run, false);
     let candidates = order.candidates();
     let shorter = candidates.only(&candidates.everything());
 

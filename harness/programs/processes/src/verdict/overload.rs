@@ -38,7 +38,7 @@ pub(crate) fn review(plan: &Plan, record: &mut RunRecord, ran: &Ran) -> Option<S
     let overload = load.during(0..healed);
     let Some(doubt) = ran.doubt.as_ref().or(record.undecided.as_ref()) else {
         // A plan has far more starts of tests than any run has time for.
-        return if plan.workload.name == TESTS { None } else { Throughput::of(plan, execution).shortfall(overload) };
+        return if plan.workload.name == TESTS { None } else { Throughput::new(plan, execution).shortfall(overload) };
     };
     match overload.or_else(|| load.during(healed..ended)) {
         Some(overload) => Some(format!("{doubt}; {overload}")),
@@ -67,12 +67,12 @@ fn withdraw_missed_deadlines(record: &mut RunRecord, execution: &Execution, load
 
 /// Withdraws each failure that more time might have prevented.
 pub(crate) fn withdraw_all_deadlines(record: &mut RunRecord) {
-    withdraw(record, |anomaly| Deadline::of(&anomaly.breaks, &anomaly.name).is_some());
+    withdraw(record, |anomaly| Deadline::new(&anomaly.breaks, &anomaly.name).is_some());
 }
 
 fn withdraw(record: &mut RunRecord, lacked_time: impl Fn(&AnomalyRecord) -> bool) {
     record.anomalies.retain(|anomaly| !lacked_time(anomaly));
-    record.ruled_out_by.retain(|out| Deadline::of(&out.level, &out.anomaly).is_none());
+    record.ruled_out_by.retain(|out| Deadline::new(&out.level, &out.anomaly).is_none());
     record.figures.remove("lost");
 
     for claim in &mut record.claims {
@@ -89,7 +89,7 @@ fn withdraw(record: &mut RunRecord, lacked_time: impl Fn(&AnomalyRecord) -> bool
 fn excuse(anomaly: &AnomalyRecord, execution: &Execution, load: &Load) -> Option<Overload> {
     let Phases { healed, ended, .. } = execution.phases;
 
-    match Deadline::of(&anomaly.breaks, &anomaly.name)? {
+    match Deadline::new(&anomaly.breaks, &anomaly.name)? {
         Deadline::Ending => load.before_deadline(healed..anomaly.at.unwrap_or(ended)),
         Deadline::Test => load.before_deadline(anomaly.at?.saturating_sub(SHORTEST_LIMIT_NS)..anomaly.at?),
         Deadline::Request => {
@@ -112,7 +112,7 @@ enum Deadline {
 
 impl Deadline {
     /// Returns `None` if no further time could have prevented the anomaly.
-    fn of(claim: &str, anomaly: &str) -> Option<Deadline> {
+    fn new(claim: &str, anomaly: &str) -> Option<Deadline> {
         match (claim, anomaly) {
             (_, "missing-echo" | "unavailable") => Some(Deadline::Request),
             (_, "garbage-read" | "aborted-read" | "future-read" | "unexpected-element" | "duplicated-element") => None,

@@ -20,14 +20,14 @@ pub(crate) struct FurtherLoad {
 
 impl FurtherLoad {
     /// Returns `None` unless the plan has the operations of its seed. Further ones could repeat an edited value.
-    pub(crate) fn of(plan: &Plan, workload: &Arc<dyn Clients>) -> Option<FurtherLoad> {
+    pub(crate) fn new(plan: &Plan, workload: &Arc<dyn Clients>) -> Option<FurtherLoad> {
         if plan.waits()?.serve_ms == 0 || plan.deployment.open_load {
             return None;
         }
 
         // The last clients may be there only for the user's tests.
         let is_added = |client: &ClientPlan| {
-            client.operations.first().and_then(Start::of).is_some()
+            client.operations.first().and_then(Start::from_step).is_some()
                 && (plan.workload.name != TESTS || client.operations.len() == 1)
         };
         let clients = &plan.clients[..plan.clients.iter().rposition(|client| !is_added(client))? + 1];

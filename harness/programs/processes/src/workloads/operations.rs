@@ -62,7 +62,7 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
-    pub(crate) fn of(value: Value) -> Answer {
+    pub(crate) fn from_value(value: Value) -> Answer {
         Answer { value, ..Answer::default() }
     }
 }
@@ -97,7 +97,7 @@ impl Operation {
 
 impl Request {
     /// A request of a client that polls no log.
-    pub(crate) fn of(operation: Operation) -> Request {
+    pub(crate) fn new(operation: Operation) -> Request {
         Request { operation, offsets: Offsets::default() }
     }
 
@@ -131,7 +131,7 @@ impl Request {
         // Maelstrom counts such a read as failed, so a store that loses all its data passes there.
         let reads_key = matches!(self.operation, Operation::Register(KvOperation::Read { .. }));
         if reads_key && reply["type"] == "error" && reply["code"] == NO_SUCH_KEY {
-            return Ok(Outcome::Ok(Answer::of(Value::Nil)));
+            return Ok(Outcome::Ok(Answer::from_value(Value::Nil)));
         }
         if let Some(failure) = failure_in(body, reply)? {
             return Ok(failure);
@@ -149,16 +149,21 @@ impl Request {
         match &self.operation {
             Operation::Send(key, message) => {
                 let offset = field::<Option<i64>>(reply, "offset")?.ok_or(ProtocolError::NullField("offset"))?;
-                Ok(Answer { offset: Some(offset), ..Answer::of(value(&json!([["send", key, [offset, message]]]))) })
+                Ok(Answer {
+                    offset: Some(offset),
+                    ..Answer::from_value(value(&json!([["send", key, [offset, message]]])))
+                })
             }
             Operation::Poll | Operation::FinalPoll => {
                 let polled = polled(reply)?;
                 let logs = polled.iter().map(|(&key, pairs)| (Value::Int(key.into()), value(&json!(pairs))));
                 let result = Value::List([Value::pair(Value::text("poll"), Value::Map(logs.collect()))].into());
-                Ok(Answer { polled, ..Answer::of(result) })
+                Ok(Answer { polled, ..Answer::from_value(result) })
             }
-            Operation::Assign(keys) => Ok(Answer { committed: committed(reply)?, ..Answer::of(value(&json!(keys))) }),
-            _ => self.result(kind, reply).map(Answer::of),
+            Operation::Assign(keys) => {
+                Ok(Answer { committed: committed(reply)?, ..Answer::from_value(value(&json!(keys))) })
+            }
+            _ => self.result(kind, reply).map(Answer::from_value),
         }
     }
 

@@ -43,7 +43,7 @@ pub struct HeldRead {
 }
 
 impl Holds {
-    pub(crate) fn of<W: Workload>(search: &SearchSetting) -> Result<Holds, PlanError> {
+    pub(crate) fn new<W: Workload>(search: &SearchSetting) -> Result<Holds, PlanError> {
         let mut reads = Vec::new();
         for read in &search.reads {
             let read = W::Planned::deserialize(read).map_err(|error| invalid_at("search.reads", error.to_string()))?;

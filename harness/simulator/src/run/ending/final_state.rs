@@ -52,7 +52,7 @@ pub(super) struct Assessment {
 }
 
 impl FinalState {
-    pub fn of<W: Workload>(mode: &ModeInfo, workload: &W) -> FinalState {
+    pub fn new<W: Workload>(mode: &ModeInfo, workload: &W) -> FinalState {
         let mut checks = checks_of(mode, workload);
         checks.retain(|check| match check {
             Check::Claim { claim: Claim::Rule(rule), .. } => workload.may_converge_to(*rule),

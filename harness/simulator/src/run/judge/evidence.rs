@@ -35,7 +35,7 @@ pub(crate) fn measure(plan: &Plan, mode: &ModeInfo, execution: &Execution) -> Ev
 
     let role = mode.properties.roles.first().unwrap_or(&"leader");
     let events = execution.landmarks().filter(|event| event.host < plan.nodes.len());
-    let leaders = Leaders::of(events, role, times.first().copied());
+    let leaders = Leaders::new(events, role, times.first().copied());
     evidence.failovers = leaders.changes();
     evidence.faults_at_leader = effective.filter(|fault| hits_leader(fault, &leaders, &plan.nodes)).count() as u64;
     evidence

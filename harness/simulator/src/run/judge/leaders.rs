@@ -18,7 +18,7 @@ struct Takeover {
 }
 
 impl Leaders {
-    pub(crate) fn of<'a>(
+    pub(crate) fn new<'a>(
         events: impl Iterator<Item = &'a TraceEvent>,
         role: &str,
         first_fault: Option<u64>,
@@ -96,7 +96,7 @@ mod tests {
     }
 
     fn changes(events: &[TraceEvent]) -> Option<u64> {
-        Leaders::of(events.iter(), "leader", Some(0)).changes()
+        Leaders::new(events.iter(), "leader", Some(0)).changes()
     }
 
     #[test]

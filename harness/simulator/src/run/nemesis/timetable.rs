@@ -296,7 +296,7 @@ mod tests {
     }
 
     impl Story {
-        fn of(fault: Json) -> Story {
+        fn new(fault: Json) -> Story {
             Story { fault, stop_ms: 500, n2_leads_at: NEVER, outage: 0..0, n2_starts: 0..0 }
         }
 
@@ -341,20 +341,20 @@ mod tests {
     fn a_fault_of_the_leader_lasts_until_its_successor_has_served() {
         let pause = json!({"kind": "pause", "nodes": ["n1"]});
         for fault in [kill(&["n1"]), pause, json!({"kind": "partition", "sides": [["n1"]]})] {
-            let nemesis = Story { n2_leads_at: 600, outage: 500..650, ..Story::of(fault) }.run();
+            let nemesis = Story { n2_leads_at: 600, outage: 500..650, ..Story::new(fault) }.run();
             assert_eq!(times(&nemesis), [100, 700, 800, 900, 1_000]);
         }
     }
 
     #[test]
     fn the_end_of_the_load_waits_for_a_failover_too() {
-        let nemesis = Story { n2_leads_at: 600, stop_ms: 150, ..Story::of(kill(&["leader"])) }.run();
+        let nemesis = Story { n2_leads_at: 600, stop_ms: 150, ..Story::new(kill(&["leader"])) }.run();
         assert_eq!(times(&nemesis), [100, 650]);
     }
 
     #[test]
     fn a_system_without_failover_is_awaited_once() {
-        let nemesis = Story::of(kill(&["n1"])).run();
+        let nemesis = Story::new(kill(&["n1"])).run();
         assert_eq!(nemesis.waited(), Waited { total_ms: 1_000, missed_leader: true, missed_service: false });
     }
 
@@ -362,25 +362,25 @@ mod tests {
     fn faults_that_allow_no_failover_keep_their_times() {
         let without_clients = json!({"kind": "partition", "sides": [["leader"], ["clients"]]});
         for fault in [kill(&["n2"]), kill(&["n1", "n2"]), without_clients] {
-            assert_eq!(times(&Story::of(fault).run()), [100, 200, 300, 400, 500]);
+            assert_eq!(times(&Story::new(fault).run()), [100, 200, 300, 400, 500]);
         }
     }
 
     #[test]
     fn the_next_fault_waits_for_a_node_that_starts_up_to_the_limit() {
-        let slow = Story { n2_starts: 200..700, ..Story::of(kill(&["n2"])) }.run();
+        let slow = Story { n2_starts: 200..700, ..Story::new(kill(&["n2"])) }.run();
         assert_eq!(times(&slow), [100, 200, 700, 800, 900]);
 
-        let stuck = Story { n2_starts: 200..NEVER, ..Story::of(kill(&["n2"])) }.run();
+        let stuck = Story { n2_starts: 200..NEVER, ..Story::new(kill(&["n2"])) }.run();
         assert_eq!(stuck.waited().total_ms, 2_000);
     }
 
     #[test]
     fn the_next_fault_waits_for_a_write_up_to_the_limit() {
-        let slow = Story { outage: 150..750, ..Story::of(kill(&["n2"])) }.run();
+        let slow = Story { outage: 150..750, ..Story::new(kill(&["n2"])) }.run();
         assert_eq!(times(&slow), [100, 200, 800, 900, 1_000]);
 
-        let stuck = Story { outage: 150..NEVER, ..Story::of(kill(&["n2"])) }.run();
+        let stuck = Story { outage: 150..NEVER, ..Story::new(kill(&["n2"])) }.run();
         assert_eq!(stuck.waited(), Waited { total_ms: 2_000, missed_leader: false, missed_service: true });
     }
 }

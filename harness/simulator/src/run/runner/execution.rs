@@ -124,7 +124,7 @@ pub(super) fn landmarks<'a>(
 
 impl Execution {
     /// The recording of a run outside the simulation. The caller fills in the other fields that it knows.
-    pub fn of(history: History, trace: Vec<TraceEvent>, phases: Phases) -> Execution {
+    pub fn new(history: History, trace: Vec<TraceEvent>, phases: Phases) -> Execution {
         Execution {
             hash: Digest::default().finish(&history, 0),
             history,

@@ -42,7 +42,7 @@ pub(super) struct PhaseLimits {
 
 impl PhaseLimits {
     /// Takes the limits from a plan. `state` decides when the final reads count as right.
-    pub(crate) fn of(plan: &Plan, has_setup: bool, state: FinalState) -> PhaseLimits {
+    pub(crate) fn new(plan: &Plan, has_setup: bool, state: FinalState) -> PhaseLimits {
         let Plan { stop_ms, recovery_ms, quiet_ms, .. } = *plan;
         let EndingPlan { probes_first, ends_delays, patient, late_ms, .. } = plan.ending;
 

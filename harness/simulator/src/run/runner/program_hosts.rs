@@ -124,7 +124,7 @@ impl ProgramHosts {
             start_date: START_DATE,
             booted_at: vec![Duration::ZERO; names.len()],
             disks: hosts::disks(plan, &names[..nodes]),
-            watches: RefCell::new(plan.search.triggers.iter().map(|trigger| Watch::of(trigger, plan)).collect()),
+            watches: RefCell::new(plan.search.triggers.iter().map(|trigger| Watch::new(trigger, plan)).collect()),
             strikes: RefCell::default(),
             exchanges: Exchanges::default(),
             observed: 0,
@@ -363,7 +363,7 @@ impl ProgramHosts {
         // Each repetition is a kind of its own, so that a fault can also come between two writes.
         let repetition = earlier.min(MAX_EARLIER_CALLS);
         let number = mix(&[descriptor as u64, repetition]);
-        let change = path.map(|path| Change::of_call(call, path));
+        let change = path.map(|path| Change::for_call(call, path));
         boundaries::cross(host, Boundary::Disk, || Detail::OfFile(call, number, change));
     }
 

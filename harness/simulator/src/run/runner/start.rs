@@ -49,7 +49,7 @@ impl Run {
         supervisor: &Supervisor,
         options: Options<'_>,
     ) -> StartedRun {
-        let shared = Rc::new(Shared::of_simulation(plan, load.holds));
+        let shared = Rc::new(Shared::for_simulation(plan, load.holds));
         let size_limits = SizeLimits::install(&plan.search);
         let names = hosts::names(plan);
 
@@ -156,5 +156,5 @@ fn why_unsupported(fault: &Fault, plan: &Plan, cluster: &dyn Cluster) -> Option<
 
 /// Creates the nemesis of a plan, and tells it the system's versions and kinds of messages.
 fn nemesis(plan: &Plan, system: Rc<dyn Cluster>) -> Nemesis {
-    Nemesis::of(plan).with_versions(system.versions()).with_kinds(move |datagram| system.message_kind(datagram))
+    Nemesis::from_plan(plan).with_versions(system.versions()).with_kinds(move |datagram| system.message_kind(datagram))
 }

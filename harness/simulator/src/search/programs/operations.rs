@@ -82,13 +82,13 @@ impl Stock {
             let writes = drawn.iter().filter(|(want, _)| *want == Want::Write).count();
 
             if writes >= needed || writes == 0 || count >= most {
-                return Stock::of(drawn);
+                return Stock::new(drawn);
             }
             count = most.min(count * needed / writes * 5 / 4);
         }
     }
 
-    fn of(drawn: Vec<(Want, Json)>) -> Stock {
+    fn new(drawn: Vec<(Want, Json)>) -> Stock {
         let mut stock = Stock::default();
         for (want, operation) in drawn {
             match want {

@@ -71,7 +71,7 @@ impl Runtimes {
             turns: 0,
         };
         for (host, (name, program)) in programs.into_iter().enumerate() {
-            let yields = Yields::of(host, chooser);
+            let yields = Yields::new(host, chooser);
             engine.hosts.push(Slot { name, program, yields, starts: 0, running: None, is_suspended: false });
             engine.start(host);
         }

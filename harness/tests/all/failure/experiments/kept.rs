@@ -80,7 +80,7 @@ impl Kept {
     }
 
     /// Reduces a plan, and runs its experiments. Returns `None` unless the plan fails because of its defect.
-    fn of(pairing: &dyn Pairing, mut plan: Plan) -> Option<Kept> {
+    fn new(pairing: &dyn Pairing, mut plan: Plan) -> Option<Kept> {
         plan.name = plan.name.trim_end_matches("-shrunk").to_owned();
         let mut run = pairing.run(plan.sealed()).ok().filter(|run| run.record.verdict == VerdictWord::Invalid)?;
         let source = if pairing.has_open_load() {
@@ -105,7 +105,7 @@ pub fn renew(wanted: &str, all: &[Box<dyn Pairing>]) {
         let seeds = (0..SEEDS).zip(serving.iter().cycle());
         let drawn =
             seeds.filter_map(|(seed, (pairing, scenario))| Some((*pairing, pairing.draw(scenario, seed).ok()?)));
-        let found = known.into_iter().chain(drawn).find_map(|(pairing, plan)| Kept::of(pairing, plan));
+        let found = known.into_iter().chain(drawn).find_map(|(pairing, plan)| Kept::new(pairing, plan));
         let mut kept = read();
         kept.retain(|kept| kept.defect != defect);
         kept.push(found.unwrap_or_else(|| panic!("no plan shows {defect}")));

@@ -20,7 +20,7 @@ impl System for Catalogs {
     }
 
     fn client(&self, client: Client) -> Customer {
-        Customer::of(client)
+        Customer::new(client)
     }
 }
 

@@ -12,7 +12,7 @@ pub struct Customer {
 }
 
 impl Customer {
-    pub fn of(client: Client) -> Customer {
+    pub fn new(client: Client) -> Customer {
         // A proxy of the machine that runs the test is not part of the simulation.
         let http = reqwest::Client::builder().no_proxy().timeout(Duration::from_millis(500));
         Customer { server: client.home().to_string(), http: http.build().expect("the settings are valid") }

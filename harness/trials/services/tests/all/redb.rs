@@ -47,7 +47,7 @@ impl System for Prices {
     }
 
     fn client(&self, client: Client) -> Customer {
-        Customer::of(client)
+        Customer::new(client)
     }
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct Column<'a> {
 
 impl<'a> Columns<'a> {
     /// Gives a column to each lane that a row of the view touches. It is as wide as its name.
-    pub(crate) fn of(view: &View<'a>) -> Columns<'a> {
+    pub(crate) fn new(view: &View<'a>) -> Columns<'a> {
         let mut all = Vec::new();
         let mut width = 0;
         for lane in used_lanes(view) {

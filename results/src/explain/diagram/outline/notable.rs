@@ -35,7 +35,7 @@ pub(crate) fn lost_message(scene: &Scene<'_>, items: &[Item<'_>], node: Option<&
     let is_missed = |message: &Message| Some(&*message.to) == node && message.arrived.is_none();
     scene.traffic.messages.iter().find(|message| is_missed(message))?;
 
-    let values = Values::of_proof(scene);
+    let values = Values::for_proof(scene);
     let reached =
         scene.traffic.messages.iter().filter(|message| {
             Some(&*message.to) == node && message.arrived.is_some_and(|arrived| arrived <= scene.end)

@@ -88,7 +88,7 @@ struct Anchor {
 struct Axis(Vec<Anchor>);
 
 impl Axis {
-    fn of(outline: &Outline) -> Axis {
+    fn from_outline(outline: &Outline) -> Axis {
         let other = |at, room| Anchor { at, moment: None, room, x: 0.0 };
         let moments = outline.moments().iter().enumerate();
         let mut anchors =
@@ -180,9 +180,9 @@ struct Layout<'a> {
 }
 
 impl Picture {
-    pub(crate) fn of(outline: &Outline) -> Picture {
+    pub(crate) fn new(outline: &Outline) -> Picture {
         let lanes = &outline.lanes[..outline.lanes.len().min(MAX_LANES)];
-        let axis = Axis::of(outline);
+        let axis = Axis::from_outline(outline);
         let mut layout = Layout { outline, lanes, axis, caption_ends: BTreeMap::new(), picture: Picture::default() };
 
         layout.add_names();

@@ -16,7 +16,7 @@ pub(super) struct Digests {
 }
 
 impl Digests {
-    pub(crate) fn of<C: Command>(log: &Log<C>) -> Digests {
+    pub(crate) fn new<C: Command>(log: &Log<C>) -> Digests {
         let mut digests = Digests { base: log.base().index, digests: Vec::new() };
         digests.extend(log);
         digests
@@ -69,7 +69,7 @@ impl<C: Command> Judge<'_, '_, C> {
         if has_only_appended {
             self.process.log.extend(&self.raft.log);
         } else {
-            self.process.log = Digests::of(&self.raft.log);
+            self.process.log = Digests::new(&self.raft.log);
             self.judge_compaction();
         }
         self.judge_configuration();

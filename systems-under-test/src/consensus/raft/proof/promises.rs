@@ -98,7 +98,7 @@ impl<C: Command> RaftProof<C> {
         let end = end_of(log);
         RaftProcess {
             before: Summary { state: state.unwrap_or_default(), leads: false, base: log.base(), end, commit: 0 },
-            log: Digests::of(log),
+            log: Digests::new(log),
             configuration: LoggedConfiguration { index: 0, members: Arc::clone(&self.configurations[0].members) },
             input: None,
             in_term: InTerm::default(),

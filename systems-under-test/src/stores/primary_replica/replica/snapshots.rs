@@ -70,7 +70,7 @@ impl Replica {
 
     fn snapshot(&self, index: Index, machine: &Machine) -> Snapshot {
         let (term, chain) = self.entry_at(index);
-        Snapshot { index, term, chain, configuration: Configuration::of(self.nodes), state: machine.encode() }
+        Snapshot { index, term, chain, configuration: Configuration::new(self.nodes), state: machine.encode() }
     }
 
     /// Removes all entries from an index on, and their effects.

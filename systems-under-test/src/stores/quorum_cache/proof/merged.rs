@@ -28,7 +28,7 @@ pub(crate) struct Merged {
 impl Merged {
     /// Merges a copy that a node has reported in full. `None` means that the node does not have the key.
     fn include(&mut self, from: NodeId, copy: Option<Version>) {
-        let outline = Outline::of(copy.as_ref());
+        let outline = Outline::new(copy.as_ref());
         self.reported.push((from, outline));
         self.included.push(outline);
 
@@ -68,7 +68,7 @@ impl Judge<'_, '_> {
         let Some(merged) = &mut operation.merged else { return };
 
         match reported {
-            Seen::Cell(cell) => merged.include(from, cell.as_ref().map(Version::of)),
+            Seen::Cell(cell) => merged.include(from, cell.as_ref().map(Version::new)),
             // A digest adds nothing to the merge. It only shows which version the replica has.
             Seen::Digest(digest) => {
                 if let Some(&outline) = self.cluster.outlines.get(digest) {

@@ -103,7 +103,7 @@ impl Judge<'_, '_> {
     pub(crate) fn judge_reported_copy(&mut self, key: u32, reported: &Seen, promise: &mut Promise) {
         let reportable = self.reportable_version(key);
         let stored = reportable.as_deref();
-        let outline = Outline::of(stored);
+        let outline = Outline::new(stored);
 
         let is_accurate = match reported {
             Seen::Cell(cell) => is_version_of(stored, cell.as_ref()),

@@ -150,7 +150,7 @@ impl Judge<'_, '_> {
 
         let is_delivered = replacement.is_none() && self.is_delivered(home, key, hint.position);
         let is_kept = match replacement {
-            Some(cell) => Version::of(cell).covers(&hint.version),
+            Some(cell) => Version::new(cell).covers(&hint.version),
             None => is_delivered || self.is_passed_on(home, key, &hint.version),
         };
         let name = self.step.host.name(home);
@@ -244,7 +244,7 @@ impl Judge<'_, '_> {
         if !is_asked || !self.process.transfers.returned.insert((from, range)) {
             return Input::Other;
         }
-        Input::Cells(cells.iter().map(|(key, cell)| (*key, Version::of(cell))).collect(), Slot::Own)
+        Input::Cells(cells.iter().map(|(key, cell)| (*key, Version::new(cell))).collect(), Slot::Own)
     }
 
     /// Judges the cells of a range that the node returns to one that has lost its disk.

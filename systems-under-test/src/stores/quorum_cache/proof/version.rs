@@ -34,7 +34,7 @@ pub(crate) struct Outline(u64);
 impl Outline {
     pub(crate) const MISSING: Outline = Outline(0);
 
-    pub(crate) fn of(version: Option<&Version>) -> Outline {
+    pub(crate) fn new(version: Option<&Version>) -> Outline {
         // The hash of zeros alone would be 0, so an empty cell would pass for a missing one.
         const IS_PRESENT: bool = true;
 
@@ -51,7 +51,7 @@ impl Outline {
 }
 
 impl Version {
-    pub(crate) fn of(cell: &Cell) -> Version {
+    pub(crate) fn new(cell: &Cell) -> Version {
         match cell {
             Cell::Register(stamp, value) => Version::Register { stamp: *stamp, is_tombstone: value.is_none() },
             Cell::Siblings(set) => Version::Dots { seen: set.seen.clone(), live: set.live.keys().copied().collect() },
@@ -115,7 +115,7 @@ impl Version {
         match (self, cell) {
             (Version::Dots { seen, live }, Cell::Siblings(set)) => *seen == set.seen && live.len() == set.live.len(),
             (Version::Counter(own), Cell::Counter(counts)) => nonzero(own).eq(nonzero(counts)),
-            _ => *self == Version::of(cell),
+            _ => *self == Version::new(cell),
         }
     }
 }

@@ -61,7 +61,7 @@ pub(crate) struct Counter {
 
 impl Held {
     fn new(cell: &Cell, position: Position) -> Held {
-        Held { version: Version::of(cell), position }
+        Held { version: Version::new(cell), position }
     }
 }
 
@@ -74,7 +74,7 @@ impl PartialEq for Held {
 
 impl Written {
     /// Replays the records of a disk or a checkpoint. All of them get the same `position`.
-    pub(crate) fn of(records: &[Record], position: Position, nodes: NodeId) -> Written {
+    pub(crate) fn new(records: &[Record], position: Position, nodes: NodeId) -> Written {
         let mut written = Written {
             cells: BTreeMap::new(),
             hints: BTreeMap::new(),
@@ -112,14 +112,14 @@ impl Written {
             Record::View(view) => self.view = view.clone(),
             Record::Refilling(is_refilling) => self.is_refilling = *is_refilling,
             Record::Epochs(epochs) => self.epochs = epochs.clone(),
-            Record::All(records) => *self = Written::of(records, position, nodes),
+            Record::All(records) => *self = Written::new(records, position, nodes),
         }
         self.last = position;
     }
 
     fn merge_cell(&mut self, key: u32, cell: &Cell, position: Position) {
         if let Some(held) = self.cells.get_mut(&key) {
-            held.version.join(&Version::of(cell));
+            held.version.join(&Version::new(cell));
             held.position = position;
         } else {
             self.cells.insert(key, Held::new(cell, position));
@@ -230,7 +230,7 @@ impl Judge<'_, '_> {
     /// Judges records that replace all earlier ones: a checkpoint, or the first state of a new disk.
     pub(crate) fn judge_summary(&mut self, records: &[Record], position: Position) {
         let host = self.step.host;
-        let summary = Written::of(records, position, host.nodes());
+        let summary = Written::new(records, position, host.nodes());
         let written = &mut *self.written;
 
         // A node's epoch names its disk. If the summary names another disk, the node has discarded its data.
@@ -253,7 +253,7 @@ impl Judge<'_, '_> {
     /// A process must start with the content of its disk. `is_replaced` is true if that disk is a new, empty one.
     pub(crate) fn judge_recovery(&mut self, is_replaced: bool) {
         let host = self.step.host;
-        let memory = Written::of(&[self.server.all()], 0, host.nodes());
+        let memory = Written::new(&[self.server.all()], 0, host.nodes());
         if let Some(part) = self.written.difference(&memory, host.nodes()) {
             self.step.breaks(&PERSISTENT_STATE, format_args!("restarted with other {part} than its disk has"));
         }

@@ -64,7 +64,7 @@ impl Server {
     fn from_records(start: Start, terms: &Terms, time: Time) -> Server {
         let Start { me, nodes, records, life, system, .. } = start;
         let QuorumCache { settings, bug, levels, .. } = system;
-        let remembered = Remembered::of(records);
+        let remembered = Remembered::new(records);
         let id_base = id_base(life);
 
         // An actor is the author named in a write identifier: the process for stamps, the disk for dots and counts.

@@ -27,7 +27,7 @@ pub(crate) enum Outline {
 }
 
 impl Outline {
-    pub(crate) fn of(value: Option<&Value>) -> Outline {
+    pub(crate) fn new(value: Option<&Value>) -> Outline {
         match value {
             None => Outline::Nothing,
             Some(Value::Int(value)) => Outline::Int(*value),
@@ -57,9 +57,9 @@ enum Answer {
 
 impl Answer {
     /// Returns `None` for a redirect or a refusal, which are never the result of applying an entry.
-    fn of(answer: &StoreAnswer) -> Option<Answer> {
+    fn from_answer(answer: &StoreAnswer) -> Option<Answer> {
         match answer {
-            StoreAnswer::Done(value) => Some(Answer::Done(Outline::of(value.as_ref()))),
+            StoreAnswer::Done(value) => Some(Answer::Done(Outline::new(value.as_ref()))),
             StoreAnswer::Session(session) => Some(Answer::Session(*session)),
             StoreAnswer::NoSession => Some(Answer::NoSession),
             StoreAnswer::Mismatch => Some(Answer::Mismatch),
@@ -260,7 +260,7 @@ impl Model {
         let Key { value, versions } = self.keys.entry(key).or_default();
 
         match operation {
-            StoreOperation::Read { .. } => return Some(Answer::Done(Outline::of(value.as_ref()))),
+            StoreOperation::Read { .. } => return Some(Answer::Done(Outline::new(value.as_ref()))),
             StoreOperation::Write { value: new, .. } => *value = Some(new),
             StoreOperation::Cas { expected, new, .. }
             | StoreOperation::ConditionalWrite { expected, value: new, .. } => {
@@ -278,7 +278,7 @@ impl Model {
         }
 
         // Only a successful write gets here. Its answer carries no value.
-        versions.push(Version { written_at: index, value: Outline::of(value.as_ref()) });
+        versions.push(Version { written_at: index, value: Outline::new(value.as_ref()) });
         Some(Answer::Done(Outline::Nothing))
     }
 
@@ -300,7 +300,7 @@ impl Model {
 
     /// True if a committed entry of the request has this result.
     pub(crate) fn has_answer(&self, request: RequestId, answer: &StoreAnswer) -> bool {
-        let Some(answer) = Answer::of(answer) else { return false };
+        let Some(answer) = Answer::from_answer(answer) else { return false };
         self.answers.contains(&(request, answer))
     }
 
@@ -325,7 +325,7 @@ impl Model {
     }
 
     fn judge_key(&self, machine: &Machine, key: u32, index: Index, step: &mut Step) {
-        let held = Outline::of(machine.read(key));
+        let held = Outline::new(machine.read(key));
         let expected = self.value_at(key, index);
         require!(
             step,
@@ -371,7 +371,8 @@ fn judge_sessions(machine: &Machine, expected: &Effect, before: Index, index: In
 fn table_digest_of(machine: &Machine) -> u64 {
     let mut table_digest = 0;
     for (id, held) in machine.sessions().iter() {
-        let session = Session { sequence: held.sequence, answer: Answer::of(&held.answer), active: held.active };
+        let session =
+            Session { sequence: held.sequence, answer: Answer::from_answer(&held.answer), active: held.active };
         table_digest ^= session.digest(*id);
     }
     table_digest

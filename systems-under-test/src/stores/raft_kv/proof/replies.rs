@@ -115,7 +115,7 @@ impl StoreFacts {
         let is_local = matches!(self.settings.reads, Reads::Leader | Reads::Follower);
         let lemma = if is_local { &PREFIX_READS } else { &REPLIES };
 
-        let returned = Outline::of(value);
+        let returned = Outline::new(value);
         let expected = self.model.value_at(key, index);
         require!(
             judge.step,

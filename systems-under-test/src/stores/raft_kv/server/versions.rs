@@ -306,7 +306,7 @@ mod tests {
     fn every_node_must_agree() {
         for (bug, needed) in [(None, 3), (Some(Bug::FlagReused), 2)] {
             let mut release = Release::new(2, 3, bug);
-            let members = Configuration::of(3);
+            let members = Configuration::new(3);
             let mut agrees = |node| {
                 release.agreed.insert((node, 0));
                 release.all_agree(&members)
@@ -319,7 +319,7 @@ mod tests {
 
     #[test]
     fn the_old_format_lists_promoted_members_as_learners() {
-        let configuration = Configuration { promoted: [1, 2].into(), ..Configuration::of(3) };
+        let configuration = Configuration { promoted: [1, 2].into(), ..Configuration::new(3) };
         let old = Snapshot { index: 9, term: 1, chain: 0, configuration, state: vec![7] };
         let new = Snapshot { state: NEW_FORMAT.to_vec(), ..old.clone() };
         let trusting = Release::new(2, 3, Some(Bug::OldSnapshotTrusted));

@@ -73,7 +73,7 @@ impl DecisionLog {
 
     /// Starts Raft's proof for a process that has found these records on its disk.
     pub(crate) fn start(&mut self, found: &[Record], step: &Step) -> RaftProcess {
-        let written = WrittenLog::of(found);
+        let written = WrittenLog::new(found);
         self.raft.start(Some(written.state), &written.log, step)
     }
 }
@@ -87,7 +87,7 @@ struct WrittenLog<'a> {
 }
 
 impl<'a> WrittenLog<'a> {
-    fn of(records: &'a [Record]) -> WrittenLog<'a> {
+    fn new(records: &'a [Record]) -> WrittenLog<'a> {
         let mut written = WrittenLog::default();
         for record in records {
             match record {
@@ -360,7 +360,7 @@ impl<'h> Judge<'_, 'h> {
 
     pub(crate) fn judge_log_checkpoint(&mut self, records: &[Record]) {
         if let Some(mut raft) = self.raft_judge() {
-            let WrittenLog { state, log, snapshot } = WrittenLog::of(records);
+            let WrittenLog { state, log, snapshot } = WrittenLog::new(records);
             raft.judge_checkpoint(state, &log, snapshot);
         }
     }

@@ -54,7 +54,7 @@ pub(crate) struct Collecting {
 }
 
 impl Written {
-    pub(crate) fn of(records: &[Record]) -> Written {
+    pub(crate) fn new(records: &[Record]) -> Written {
         let mut written = Written::default();
         for record in records {
             written.apply(record, 0);
@@ -216,7 +216,7 @@ impl Judge<'_, '_> {
         self.cluster.durability.disks.checkpoint(self.step.host.me, records, position);
         self.judge_log_checkpoint(records);
 
-        let kept = Written::of(records);
+        let kept = Written::new(records);
 
         // The checkpoint must still list each shard that has yet to acknowledge a decision.
         for id in Vec::from_iter(self.process.written.unacknowledged.keys().copied()) {

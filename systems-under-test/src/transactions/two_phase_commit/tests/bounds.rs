@@ -18,7 +18,7 @@ impl Cluster {
 #[test]
 fn the_state_of_a_node_is_bounded() {
     for mode in TwoPhaseCommit::MODES.iter().filter(|mode| mode.name != "raft-coordinator") {
-        let mut cluster = Cluster::of(mode.name);
+        let mut cluster = Cluster::from_mode(mode.name);
         let mut sizes = Vec::new();
         let mut sequence = 1;
         // The first round fills the bounded collections.
@@ -40,7 +40,7 @@ fn the_state_of_a_node_is_bounded() {
 /// Copies of both requests arrive after the coordinator has forgotten the client.
 #[test]
 fn late_requests_do_not_repeat_a_transaction() {
-    let mut cluster = Cluster::of("presumed-abort");
+    let mut cluster = Cluster::from_mode("presumed-abort");
     let appends = [Step::Append(4, 7), Step::Append(5, 7)];
     cluster.transact(0, 2, &appends);
     let first = cluster.transaction;
@@ -57,7 +57,7 @@ fn late_requests_do_not_repeat_a_transaction() {
 
 #[test]
 fn an_overloaded_coordinator_refuses_transactions_at_once() {
-    let mut cluster = Cluster::of("presumed-abort");
+    let mut cluster = Cluster::from_mode("presumed-abort");
     for nth in 0..=OPEN as u32 {
         cluster.answers.clear();
         cluster.ask(0, (2 + nth, 0), Ask::Steps(vec![Step::Write(nth, 1)]));
@@ -68,7 +68,7 @@ fn an_overloaded_coordinator_refuses_transactions_at_once() {
 
 #[test]
 fn results_too_large_for_a_datagram_are_refused() {
-    let mut cluster = Cluster::of("presumed-abort");
+    let mut cluster = Cluster::from_mode("presumed-abort");
     let half = vec![Step::Append(1, i64::MAX); ELEMENTS / 2];
     assert_eq!(cluster.transact(0, 2, &half), Some(TransactionAnswer::Committed));
     assert_eq!(cluster.transact(0, 3, &half), Some(TransactionAnswer::Committed));

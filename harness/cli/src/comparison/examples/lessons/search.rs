@@ -40,7 +40,7 @@ const OPERATION_MS: u64 = 40;
 pub(crate) fn search(trial: &Trial<'_>, examples: &mut Examples) -> Vec<Kept> {
     let mut found = Vec::new();
     for (position, lesson) in super::all().iter().enumerate() {
-        let grade = Grade::of_lesson(position);
+        let grade = Grade::for_lesson(position);
         let is_improvement = examples.chosen.get(lesson.guarantee).is_some_and(|chosen| chosen.grade < grade);
         if is_improvement && trial.pairing(lesson.workload).is_some() {
             let kept = find(trial, lesson, grade);
@@ -58,7 +58,7 @@ fn find(trial: &Trial<'_>, lesson: &Lesson, grade: Grade) -> Option<Kept> {
             return None;
         }
         let reduced = reduce(trial, &run, lesson.guarantee, SHORT.reductions)?;
-        Some(Kept::of(&reduced, false))
+        Some(Kept::new(&reduced, false))
     };
 
     let mut plans = PLANS.into_iter().enumerate();

@@ -33,14 +33,14 @@ pub(crate) struct Surroundings {
 
 impl Surroundings {
     /// As in real time, the hosts share the project and the temporary files.
-    pub(crate) fn of_run(project: &Path, stop: Option<Stop>) -> Surroundings {
+    pub(crate) fn for_run(project: &Path, stop: Option<Stop>) -> Surroundings {
         let shared = vec!["/tmp".into(), env::temp_dir(), project.to_owned()];
         Surroundings { project: project.to_owned(), shared, stop, ..Surroundings::default() }
     }
 
     /// A setup builds programs in the project, and fills the caches of its compiler. A folder that holds the home is
     /// no project.
-    pub(crate) fn of_setup(project: &Path) -> Surroundings {
+    pub(crate) fn for_setup(project: &Path) -> Surroundings {
         let home = env::home_dir().and_then(|home| home.canonicalize().ok());
         let caches = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).or_else(|| Some(home.as_ref()?.join(".cache")));
         if let Some(caches) = &caches {

@@ -34,7 +34,7 @@ pub(crate) fn start_hosts(run: ServerRun<'_>) -> Result<Hosts, Error> {
 pub(crate) fn start_for_servers(run: ServerRun<'_>, wire: Option<Wire>) -> Result<Rc<Simulation>, Error> {
     let ServerRun { definition, plan, recorder, stop, .. } = run;
     let nodes = &simulated_addresses(plan)[..plan.nodes.len()];
-    let recipes = Recipe::of_all(definition, &plan.system.mode, nodes, &simulated_circumstances(plan))?;
+    let recipes = Recipe::for_nodes(definition, &plan.system.mode, nodes, &simulated_circumstances(plan))?;
     let earliest_date = certificates::valid_from(&definition.here, &recipes);
     let setups = setups::run_all(&definition.here, &plan.nodes, &recipes, earliest_date);
 
@@ -51,7 +51,7 @@ pub(crate) fn start_for_servers(run: ServerRun<'_>, wire: Option<Wire>) -> Resul
         files_of_setups: setups.archives.clone(),
         earliest_date,
         wire,
-        ..Surroundings::of_run(&definition.here, stop)
+        ..Surroundings::for_run(&definition.here, stop)
     };
     let simulation = Simulation::start(plan, recorder, surroundings)?;
     if definition.sync_keeps_name == Some(true) {
@@ -61,7 +61,7 @@ pub(crate) fn start_for_servers(run: ServerRun<'_>, wire: Option<Wire>) -> Resul
 }
 
 pub(crate) fn start_plain_hosts(NodeRun { project, plan, recorder, stop }: NodeRun<'_>) -> Result<PlainHosts, Error> {
-    let simulation = Simulation::start(plan, recorder, Surroundings::of_run(project, stop))?;
+    let simulation = Simulation::start(plan, recorder, Surroundings::for_run(project, stop))?;
 
     let mut all = Vec::new();
     for (position, name) in plan.nodes.iter().enumerate() {

@@ -102,7 +102,7 @@ struct Published {
 
 impl Service {
     /// `images` has that of each service.
-    pub(crate) fn of(
+    pub(crate) fn new(
         name: &str,
         project: &Project,
         images: &BTreeMap<String, Image>,

@@ -86,7 +86,7 @@ fn end_with_job_after(delay: Duration, convergence_ms: Option<u64>) -> Ended {
     let rules: Rules = toml::from_str("finally = ['the job is done']").unwrap();
     let mode = ModeInfo::new(Properties::default(), "", "", &Vec::from_iter(rules.claims()));
     let workload = Own::new(Arc::new(Application(rules)));
-    let terms = Terms { state: FinalState::of(&mode, &workload), convergence_ms, ..Terms::default() };
+    let terms = Terms { state: FinalState::new(&mode, &workload), convergence_ms, ..Terms::default() };
     let clients: Arc<dyn Clients> = Arc::new(workload);
 
     let plan = Plan {

@@ -23,7 +23,7 @@ pub(crate) struct Throughput {
 }
 
 impl Throughput {
-    pub(crate) fn of(plan: &Plan, execution: &Execution) -> Throughput {
+    pub(crate) fn new(plan: &Plan, execution: &Execution) -> Throughput {
         let healed = execution.phases.healed;
 
         let mut latencies = Vec::new();

@@ -51,7 +51,7 @@ fn verdicts(broken: &[Level], load: &Load) -> [VerdictWord; 3] {
     let plan = Scenario::new("store", "only").plan(&Set, 0, &system);
 
     let phases = Phases { healed: 5 * SECOND, ended: 10 * SECOND, ..Phases::default() };
-    let mut execution = Execution::of(HistoryBuilder::new().finish(), Vec::new(), phases);
+    let mut execution = Execution::new(HistoryBuilder::new().finish(), Vec::new(), phases);
     for level in broken {
         let claim = Some(Claim::Level(*level));
         execution.findings.push(Finding { name: "stale-read", claim, sentence: String::new(), at: phases.ended });
@@ -87,9 +87,9 @@ fn an_assumed_load_decides_only_about_missed_deadlines() {
 
 #[test]
 fn a_wrong_answer_has_no_deadline() {
-    assert_eq!(Deadline::of("echo", "missing-echo"), Some(Deadline::Request));
-    assert_eq!(Deadline::of("echo", "wrong-echo"), None);
-    assert_eq!(Deadline::of("delivery", "unexpected-element"), None);
+    assert_eq!(Deadline::new("echo", "missing-echo"), Some(Deadline::Request));
+    assert_eq!(Deadline::new("echo", "wrong-echo"), None);
+    assert_eq!(Deadline::new("delivery", "unexpected-element"), None);
 }
 
 #[test]

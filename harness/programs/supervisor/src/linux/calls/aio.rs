@@ -85,8 +85,8 @@ impl Request {
 
     fn message(&self, thread: Tid) -> Result<Message, Errno> {
         match self.operation {
-            READ_VECTOR | WRITE_VECTOR => Message::of_vector(thread, self.buffer, self.length),
-            _ => Ok(Message::of_buffer(thread, self.buffer, self.length)),
+            READ_VECTOR | WRITE_VECTOR => Message::from_vector(thread, self.buffer, self.length),
+            _ => Ok(Message::from_buffer(thread, self.buffer, self.length)),
         }
     }
 }

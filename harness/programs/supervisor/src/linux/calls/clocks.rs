@@ -21,7 +21,7 @@ const MAX_DOUBLINGS: u32 = 4;
 const YIELD_PAUSE: Nanos = 20 * MICROSECOND;
 
 pub(crate) fn clock_gettime(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    let time = match ClockKind::of(call.int(0))? {
+    let time = match ClockKind::new(call.int(0))? {
         ClockKind::Uptime => call.clock.now(),
         ClockKind::Date => call.clock.date(),
         ClockKind::CpuTime => tracer.process(call.process).cpu_time,
@@ -79,7 +79,7 @@ pub(crate) fn sleep(tracer: &mut Tracer, call: &mut Call) -> Handled {
             let time = call.thread.read_time(request, NANOSECOND)?;
             let doublings = if time < MILLISECOND { tracer.thread(call.thread).repetitions_of(call.number) } else { 0 };
             let slack = SLACK << doublings.min(MAX_DOUBLINGS);
-            call.clock.deadline(ClockKind::of(clock as i32)?, time + slack, is_absolute)
+            call.clock.deadline(ClockKind::new(clock as i32)?, time + slack, is_absolute)
         }
     };
     call.progress.deadline = Some(deadline);

@@ -21,7 +21,7 @@ pub(crate) fn describe(tracer: &Tracer, call: &Call, result: i64) -> Option<(Str
         _ if result < 0 => return None,
         SYS_read | SYS_readv | SYS_pread64 | SYS_preadv => return read(tracer, call),
         SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev => {
-            let message = Message::of(call).ok()?;
+            let message = Message::new(call).ok()?;
             let length = if result > 0 { result as usize } else { message.length() };
             FileUse::Wrote { length, start: message.gather(0, length.min(EXCERPT)).ok()? }
         }
@@ -48,7 +48,7 @@ fn read(tracer: &Tracer, call: &Call) -> Option<(String, FileUse)> {
     let offset = if has_offset { call.arguments[3] } else { rustix::fs::tell(&descriptor.file).ok()? };
 
     let left = (descriptor.status.st_size as u64).saturating_sub(offset);
-    let length = Message::of(call).ok()?.length().min(left as usize);
+    let length = Message::new(call).ok()?.length().min(left as usize);
     if length == 0 && offset > 0 {
         return None;
     }

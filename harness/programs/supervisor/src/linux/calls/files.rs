@@ -91,7 +91,7 @@ pub(crate) fn open(tracer: &mut Tracer, call: &mut Call) -> Handled {
     }
 
     let is_new = match rustix::fs::stat(&path) {
-        Ok(status) if status.st_mode & S_IFMT == S_IFIFO => return open_fifo(tracer, call, &path, Inode::of(&status)),
+        Ok(status) if status.st_mode & S_IFMT == S_IFIFO => return open_fifo(tracer, call, &path, Inode::new(&status)),
         Ok(_) => false,
         Err(_) => flags & O_CREAT != 0,
     };
@@ -138,7 +138,7 @@ pub(crate) fn create(tracer: &mut Tracer, call: &mut Call) -> Handled {
         _ => call.path_at(1)?,
     };
     if let Ok(status) = rustix::fs::lstat(&path) {
-        tracer.inodes.modify(Inode::of(&status), call.clock.date());
+        tracer.inodes.modify(Inode::new(&status), call.clock.date());
     }
     modify_parent(tracer, call, &path);
     tracer.disks.note_creation(&tracer.views, &path)?;
@@ -218,7 +218,7 @@ fn reserve(tracer: &mut Tracer, call: &mut Call, file: &Descriptor, end: u64, le
 
 fn modify_length(tracer: &mut Tracer, call: &Call, path: &Path) -> Result<(), Errno> {
     let file = rustix::fs::stat(path)?;
-    tracer.inodes.modify(Inode::of(&file), call.clock.date());
+    tracer.inodes.modify(Inode::new(&file), call.clock.date());
     tracer.disks.note_length(&file);
     if call.number != SYS_fallocate {
         tracer.disks.note_truncation(&file);
@@ -310,7 +310,7 @@ pub(crate) fn set_times(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let is_of_link = call.number == SYS_utimensat && call.int(3) & AT_SYMLINK_NOFOLLOW != 0;
     let status = if is_of_link { rustix::fs::lstat(&path)? } else { rustix::fs::stat(&path)? };
 
-    let times = tracer.inodes.change(Inode::of(&status), call.clock.date());
+    let times = tracer.inodes.change(Inode::new(&status), call.clock.date());
     times.accessed = requested_time(call, address, 0)?.unwrap_or(times.accessed);
     times.modified = requested_time(call, address, 1)?.unwrap_or(times.modified);
     Ok(Outcome::Return(0))

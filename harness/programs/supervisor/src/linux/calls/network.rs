@@ -63,7 +63,7 @@ impl Network {
     }
 
     pub(crate) fn socket_of(&self, descriptor: &Descriptor) -> Option<SocketId> {
-        self.by_inode.get(&Inode::of(&descriptor.status)).copied()
+        self.by_inode.get(&Inode::new(&descriptor.status)).copied()
     }
 
     pub(crate) fn apply(&mut self, changes: &[(SocketId, Readiness)]) {

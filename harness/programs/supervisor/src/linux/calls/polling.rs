@@ -28,7 +28,7 @@ enum Timeout {
 }
 
 impl Timeout {
-    fn of(call: &Call) -> Timeout {
+    fn new(call: &Call) -> Timeout {
         match call.number {
             SYS_poll => Timeout::Milliseconds { position: 2 },
             SYS_ppoll => Timeout::Pointer { position: 2, unit: NANOSECOND },
@@ -61,7 +61,7 @@ impl Timeout {
 }
 
 pub(crate) fn wait(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    let timeout = Timeout::of(call);
+    let timeout = Timeout::new(call);
     let duration = timeout.read(call)?;
     if duration == Some(0) {
         return Ok(Outcome::Pass);

@@ -21,12 +21,12 @@ pub(crate) struct Inode {
 }
 
 impl Inode {
-    pub(crate) fn of(status: &Stat) -> Inode {
+    pub(crate) fn new(status: &Stat) -> Inode {
         Inode { device: status.st_dev, number: status.st_ino }
     }
 
     pub(crate) fn at(path: &Path) -> Option<Inode> {
-        rustix::fs::stat(path).ok().as_ref().map(Inode::of)
+        rustix::fs::stat(path).ok().as_ref().map(Inode::new)
     }
 }
 
@@ -91,7 +91,7 @@ impl Inodes {
 
     /// Like [`Inodes::change`], but a file that is older than the run keeps its other times.
     pub(crate) fn change_status(&mut self, status: &Stat, date: Nanos) {
-        let inode = Inode::of(status);
+        let inode = Inode::new(status);
         let times = self.shown_times(inode, status.st_mode, status.st_mtime * SECOND + status.st_mtime_nsec);
         self.times.insert(inode, Times { changed: date, ..times });
     }

@@ -208,7 +208,7 @@ pub(crate) fn interval_timer(tracer: &mut Tracer, call: &mut Call, which: i32) -
 }
 
 pub(crate) fn create(tracer: &mut Tracer, call: &mut Call, clock: i32, event: Address, result: Address) -> Handled {
-    let kind = ClockKind::of(clock)?;
+    let kind = ClockKind::new(clock)?;
     if kind == ClockKind::CpuTime {
         tracer.note_stub(call, CPU_TIMER.to_owned());
     }
@@ -254,7 +254,7 @@ pub(crate) fn posix_timer(tracer: &mut Tracer, call: &mut Call) -> Handled {
 }
 
 pub(crate) fn create_file(tracer: &mut Tracer, call: &mut Call) -> Handled {
-    let kind = ClockKind::of(call.int(0))?;
+    let kind = ClockKind::new(call.int(0))?;
     let descriptor = tracer.perform(call)?;
     let file = tracer.process(call.process).duplicate(descriptor as i32)?;
 

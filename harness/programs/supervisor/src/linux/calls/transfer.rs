@@ -23,7 +23,7 @@ const HASHED_BYTES: usize = 1 << 20;
 
 pub(crate) fn receive(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let descriptor = tracer.descriptor(call, call.int(0))?;
-    let message = Message::of(call)?;
+    let message = Message::new(call)?;
 
     let outcome = match tracer.network.socket_of(&descriptor) {
         Some(socket) => traffic::receive(tracer, call, socket, descriptor, &message),
@@ -34,7 +34,7 @@ pub(crate) fn receive(tracer: &mut Tracer, call: &mut Call) -> Handled {
 
 pub(crate) fn send(tracer: &mut Tracer, call: &mut Call) -> Handled {
     let descriptor = tracer.descriptor(call, call.int(0))?;
-    let message = Message::of(call)?;
+    let message = Message::new(call)?;
 
     let outcome = match tracer.network.socket_of(&descriptor) {
         Some(socket) => traffic::send(tracer, call, socket, descriptor, &message),

@@ -22,7 +22,7 @@ pub(crate) enum ClockKind {
 }
 
 impl ClockKind {
-    pub(crate) fn of(id: i32) -> Result<ClockKind> {
+    pub(crate) fn new(id: i32) -> Result<ClockKind> {
         match id {
             ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => Ok(ClockKind::CpuTime),
             0..32 if DATE_CLOCKS >> id & 1 == 1 => Ok(ClockKind::Date),

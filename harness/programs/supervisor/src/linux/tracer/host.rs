@@ -129,7 +129,7 @@ impl Source {
         }
     }
 
-    pub(crate) fn of(token: u64) -> Source {
+    pub(crate) fn new(token: u64) -> Source {
         if token >> 32 == 0 { Source::Pipes(ProgramId(token as u32)) } else { Source::Doorbell(token as u32) }
     }
 }

@@ -180,10 +180,11 @@ impl Tracer {
         }
 
         let id = self.processes[&call.process].program;
-        let is_target = |pipe: &OwnedFd| rustix::fs::fstat(pipe).is_ok_and(|own| Inode::of(&own) == Inode::of(&target));
+        let is_target =
+            |pipe: &OwnedFd| rustix::fs::fstat(pipe).is_ok_and(|own| Inode::new(&own) == Inode::new(&target));
         let &(stream, _) = self.programs.get(&id)?.outputs.iter().find(|(_, pipe)| is_target(pipe))?;
 
-        let bytes = Message::of(call).ok()?.gather(0, usize::MAX).ok()?;
+        let bytes = Message::new(call).ok()?.gather(0, usize::MAX).ok()?;
         let length = bytes.len() as i64;
         call.note_written(&bytes);
 

@@ -203,7 +203,7 @@ impl Tracer {
     /// Moves the bytes of the standard streams, and notes the sockets that were closed.
     pub(crate) fn serve_descriptors(&mut self, host: usize) {
         for event in self.hosts[host].epoll.take_events() {
-            match Source::of(event.u64) {
+            match Source::new(event.u64) {
                 Source::Pipes(program) => self.serve_pipes(program),
                 Source::Doorbell(socket) => {
                     if self.network.remove_if_closed(socket, event.events) {

@@ -203,7 +203,7 @@ impl Tracer {
             return Err(Error::Failed("the run has ended".to_owned()));
         }
 
-        let (Some(state), Some(usage)) = (self.threads.get(&thread), Usage::of(thread)) else { return Ok(()) };
+        let (Some(state), Some(usage)) = (self.threads.get(&thread), Usage::from_thread(thread)) else { return Ok(()) };
         let host = state.host;
         self.check_memory(host)?;
 
@@ -254,7 +254,7 @@ struct Usage {
 }
 
 impl Usage {
-    fn of(thread: Tid) -> Option<Usage> {
+    fn from_thread(thread: Tid) -> Option<Usage> {
         let text = thread.proc_text("stat");
         let mut fields = text.rsplit_once(") ")?.1.split(' ');
 

@@ -124,7 +124,7 @@ impl Observers {
 
         // The invariants have measured their durations on the system's slowed clock.
         for (name, figure) in &mut figures {
-            if Measure::of_figure(name).unit == Unit::Nanoseconds {
+            if Measure::from_figure(name).unit == Unit::Nanoseconds {
                 *figure = self.slowdown.to_simulated(*figure);
             }
         }

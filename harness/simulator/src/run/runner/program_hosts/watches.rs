@@ -62,7 +62,7 @@ pub(super) struct OverdueTrigger {
 }
 
 impl Watch {
-    pub(crate) fn of(trigger: &Trigger, plan: &Plan) -> Watch {
+    pub(crate) fn new(trigger: &Trigger, plan: &Plan) -> Watch {
         let faults: Vec<_> = plan.faults.iter().filter(|fault| trigger.starts(&fault.begins)).collect();
 
         // The first fault decides whose calls count.

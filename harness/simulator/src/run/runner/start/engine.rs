@@ -36,7 +36,7 @@ impl EngineChoice<'_> {
     ///
     /// # Errors
     /// If the plan asks for an engine that cannot run this system, or not on this platform.
-    pub(crate) fn of(plan: &Plan, shares_runtime: bool) -> Result<EngineChoice<'_>, PlanError> {
+    pub(crate) fn new(plan: &Plan, shares_runtime: bool) -> Result<EngineChoice<'_>, PlanError> {
         match &plan.runner {
             Runner::Mild { .. } if shares_runtime => Ok(EngineChoice::Shared),
             Runner::Mild { .. } => Ok(EngineChoice::Mild),

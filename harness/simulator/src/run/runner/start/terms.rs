@@ -13,7 +13,7 @@ use crate::simulation::host::host_context;
 /// the same tuning and the same client policy.
 pub(super) fn of(plan: &Plan) -> Terms {
     let is_comparison = plan.terms.is_some();
-    let tuning = Tuning::of(if is_comparison { &Switch::COMPARED } else { &plan.search.tuning });
+    let tuning = Tuning::new(if is_comparison { &Switch::COMPARED } else { &plan.search.tuning });
 
     let has_zones = tuning.has(Switch::Zones) || plan.terms.is_some_and(|terms| terms.has_zones);
     let zones = if has_zones { zones_of_nodes(plan) } else { Vec::new() };

@@ -60,16 +60,16 @@ enum Change {
 impl Inode {
     /// An empty file.
     pub fn created(number: u64, now: Duration) -> Inode {
-        Inode::of(Content { number, created: now, modified: now, ..Content::default() })
+        Inode::new(Content { number, created: now, modified: now, ..Content::default() })
     }
 
     /// A file whose content survives a power loss.
     pub fn durable(number: u64, bytes: Vec<u8>) -> Inode {
         let bytes = Pages::from(&bytes[..]);
-        Inode::of(Content { number, durable: bytes.clone(), bytes, ..Content::default() })
+        Inode::new(Content { number, durable: bytes.clone(), bytes, ..Content::default() })
     }
 
-    fn of(content: Content) -> Inode {
+    fn new(content: Content) -> Inode {
         Inode(Arc::new(Mutex::new(content)))
     }
 

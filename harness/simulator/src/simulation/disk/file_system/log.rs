@@ -44,7 +44,7 @@ impl LoggedChange {
         }
     }
 
-    fn of_file(action: Action, subject: String, content: &Pages, is_loss: bool) -> LoggedChange {
+    fn for_file(action: Action, subject: String, content: &Pages, is_loss: bool) -> LoggedChange {
         LoggedChange { length: content.len(), ..LoggedChange::new(action, subject, content.page(0), is_loss) }
     }
 }
@@ -69,7 +69,7 @@ impl FileSystem {
 
     pub fn log_resize(&mut self, path: &Path, content: &Pages) {
         if let Some(log) = &mut self.log {
-            log.push(LoggedChange::of_file(Action::Resize, shown(path), content, false));
+            log.push(LoggedChange::for_file(Action::Resize, shown(path), content, false));
         }
     }
 
@@ -80,7 +80,7 @@ impl FileSystem {
             let (change, rest) = match names {
                 [(from, None), (to, Some(inode)), rest @ ..] => {
                     let subject = format!("{} to {}", shown(from), shown(to));
-                    (LoggedChange::of_file(Action::Rename, subject, &inode.content().bytes, is_loss), rest)
+                    (LoggedChange::for_file(Action::Rename, subject, &inode.content().bytes, is_loss), rest)
                 }
                 [(path, inode), rest @ ..] => {
                     let action = if inode.is_some() { Action::Create } else { Action::Remove };

@@ -38,7 +38,7 @@ struct Overlay(Arc<SimulatedDisk>);
 
 impl Overlay {
     /// Returns `None` if the operating system should answer, because no host runs.
-    fn of_host() -> Option<Overlay> {
+    fn for_host() -> Option<Overlay> {
         mount::disk_of_host().map(Overlay)
     }
 
@@ -73,7 +73,7 @@ impl Overlay {
     }
 
     fn metadata(&self, path: &Path) -> io::Result<machine::Metadata> {
-        self.0.with_files(|files| files.entry(path)).map(|entry| described(&Metadata::of(&entry)))
+        self.0.with_files(|files| files.entry(path)).map(|entry| described(&Metadata::new(&entry)))
     }
 
     fn list(&self, path: &Path) -> io::Result<Vec<(OsString, machine::Metadata)>> {
@@ -137,7 +137,7 @@ fn refuse(action: &str, path: &Path) -> io::Error {
 
 impl Files for Disks {
     fn open(&self, path: &Path, access: machine::Access) -> Option<io::Result<Box<dyn machine::File>>> {
-        let (overlay, path) = (Overlay::of_host()?, &absolute(path));
+        let (overlay, path) = (Overlay::for_host()?, &absolute(path));
         match overlay.real(path) {
             _ if real::is_output(path) || real::is_of_kernel(path) && !access.write => return None,
             // A real directory is opened as a simulated one, because names are changed through its descriptor.
@@ -157,13 +157,13 @@ impl Files for Disks {
     }
 
     fn metadata(&self, path: &Path) -> Option<io::Result<machine::Metadata>> {
-        let (overlay, path) = (Overlay::of_host()?, &absolute(path));
+        let (overlay, path) = (Overlay::for_host()?, &absolute(path));
         overlay.real(path).is_none().then(|| overlay.metadata(path))
     }
 
     fn number(&self, path: &Path) -> Option<u64> {
         let path = absolute(path);
-        Some(number_of(&Overlay::of_host()?.0.with_files(|files| files.entry(&path)).ok()?, &path))
+        Some(number_of(&Overlay::for_host()?.0.with_files(|files| files.entry(&path)).ok()?, &path))
     }
 
     fn is_socket(&self, path: &Path) -> bool {
@@ -172,11 +172,11 @@ impl Files for Disks {
     }
 
     fn list(&self, path: &Path) -> Option<io::Result<Vec<(OsString, machine::Metadata)>>> {
-        Some(Overlay::of_host()?.list(&absolute(path)))
+        Some(Overlay::for_host()?.list(&absolute(path)))
     }
 
     fn change(&self, change: Change<'_>) -> Option<io::Result<()>> {
-        let overlay = Overlay::of_host()?;
+        let overlay = Overlay::for_host()?;
         let (call, path) = match change {
             Change::CreateDirectory(path) => ("mkdir", path),
             Change::RemoveDirectory(path) => ("rmdir", path),

@@ -140,7 +140,7 @@ impl Handle {
     }
 
     pub(crate) fn metadata(&self) -> Metadata {
-        Metadata::of(&self.entry)
+        Metadata::new(&self.entry)
     }
 
     /// # Errors
@@ -183,7 +183,7 @@ pub struct Metadata {
 }
 
 impl Metadata {
-    pub(crate) fn of(entry: &Entry) -> Metadata {
+    pub(crate) fn new(entry: &Entry) -> Metadata {
         match entry {
             Entry::Directory => {
                 Metadata { is_file: false, length: 0, created: Duration::ZERO, modified: Duration::ZERO }

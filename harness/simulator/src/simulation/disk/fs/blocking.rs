@@ -337,7 +337,7 @@ pub fn hard_link(original: impl AsRef<Path>, link: impl AsRef<Path>) -> io::Resu
 /// # Errors
 /// If it does not exist.
 pub fn metadata(path: impl AsRef<Path>) -> io::Result<Metadata> {
-    change(|files| files.entry(path.as_ref()).map(|entry| Metadata::of(&entry)))
+    change(|files| files.entry(path.as_ref()).map(|entry| Metadata::new(&entry)))
 }
 
 /// Does the same as [`metadata`], because the simulated disk has no symbolic links.
@@ -371,7 +371,7 @@ pub fn exists(path: impl AsRef<Path>) -> io::Result<bool> {
 pub fn read_dir(path: impl AsRef<Path>) -> io::Result<ReadDir> {
     let entries = change(|files| {
         let entry = |inside: PathBuf| {
-            let metadata = Metadata::of(&files.entry(&inside)?);
+            let metadata = Metadata::new(&files.entry(&inside)?);
             Ok(DirEntry { path: path.as_ref().join(inside.file_name().unwrap_or_default()), metadata })
         };
         files.list(path.as_ref())?.into_iter().map(entry).collect::<io::Result<Vec<_>>>()

@@ -51,7 +51,7 @@ enum State {
 
 impl Yields {
     /// `None` if no task of this host yields.
-    pub(crate) fn of(host: Host, chooser: &Arc<Chooser>) -> Option<Arc<Yields>> {
+    pub(crate) fn new(host: Host, chooser: &Arc<Chooser>) -> Option<Arc<Yields>> {
         let yields = Yields { host, chooser: Arc::clone(chooser), tasks: Mutex::default() };
         chooser.may_choose(ChoiceKind::Yield, host).then(|| Arc::new(yields))
     }

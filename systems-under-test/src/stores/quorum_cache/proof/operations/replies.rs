@@ -226,7 +226,7 @@ impl Judge<'_, '_> {
     /// cell is then unknown.
     fn version_being_stored(&self, id: u64) -> Option<Version> {
         match &self.coordinated(id)?.phase {
-            Phase::Store { cell, .. } => Some(Version::of(cell)),
+            Phase::Store { cell, .. } => Some(Version::new(cell)),
             Phase::Look(_) => None,
         }
     }

@@ -109,7 +109,7 @@ pub(super) fn begin(tracer: &mut Tracer, opener: Opener, path: &Path, scope: Sco
             tracer.disks.reread(path, range.clone())?;
             false
         }
-        Scope::Data(Scope::WHOLE) | Scope::Names => !tracer.inodes.dirty.remove(&Inode::of(&file)),
+        Scope::Data(Scope::WHOLE) | Scope::Names => !tracer.inodes.dirty.remove(&Inode::new(&file)),
         Scope::Data(_) | Scope::Disk => false,
     };
 

@@ -64,7 +64,7 @@ impl<'a> Write<'a> {
         offset: Option<u64>,
         wanted: usize,
     ) -> Result<Write<'a>, Errno> {
-        tracer.inodes.modify(Inode::of(&file.status), call.clock.date());
+        tracer.inodes.modify(Inode::new(&file.status), call.clock.date());
         note_use(tracer, call, &file.path(), &file.status, Use::Change);
 
         let flags = rustix::fs::fcntl_getfl(&file.file)?.bits() as i32;

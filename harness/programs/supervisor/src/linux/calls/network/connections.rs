@@ -66,7 +66,7 @@ impl NewSocket {
             .add(&doorbell.ours, 0, Source::Doorbell(self.id).token())
             .context("watching a doorbell")?;
 
-        let inode = Inode::of(&descriptor.status);
+        let inode = Inode::new(&descriptor.status);
         tracer.network.by_inode.insert(inode, self.id);
         let socket = Socket {
             host: call.host,

@@ -37,7 +37,7 @@ pub(crate) fn set(
                 levels.insert(level);
             }
         }
-        _ if OptionPolicy::of(level, name) == OptionPolicy::Essential => {
+        _ if OptionPolicy::new(level, name) == OptionPolicy::Essential => {
             if !turns_off {
                 return Err(tracer.unsupported(call.thread, &OptionPolicy::describe(level, name)));
             }
@@ -88,7 +88,7 @@ pub(crate) fn get(
 fn check(tracer: &mut Tracer, call: &Call, level: i32, name: i32) -> Result<(), Failure> {
     let what = || OptionPolicy::describe(level, name);
 
-    match OptionPolicy::of(level, name) {
+    match OptionPolicy::new(level, name) {
         OptionPolicy::Simulated => {}
         OptionPolicy::Stubbed => tracer.note_stub(call, what()),
         OptionPolicy::Refused | OptionPolicy::Essential => return Err(tracer.refuse(call, what(), Errno::NOPROTOOPT)),

@@ -27,13 +27,13 @@ pub(crate) struct Message {
 }
 
 impl Message {
-    pub(crate) fn of(call: &Call) -> Result<Message> {
+    pub(crate) fn new(call: &Call) -> Result<Message> {
         let thread = call.thread;
         let [_, address, length, flags, name, name_length] = call.arguments;
-        let plain = Message::of_buffer(thread, address, length);
+        let plain = Message::from_buffer(thread, address, length);
 
         Ok(match call.number {
-            SYS_readv | SYS_writev | SYS_preadv | SYS_pwritev => Message::of_vector(thread, address, length)?,
+            SYS_readv | SYS_writev | SYS_preadv | SYS_pwritev => Message::from_vector(thread, address, length)?,
             SYS_sendto | SYS_recvfrom => {
                 Message { flags: flags as i32, name: Buffer::name(name, name_length), ..plain }
             }
@@ -43,12 +43,12 @@ impl Message {
         })
     }
 
-    pub(crate) fn of_buffer(thread: Tid, address: u64, length: u64) -> Message {
+    pub(crate) fn from_buffer(thread: Tid, address: u64, length: u64) -> Message {
         Message { flags: 0, thread, buffers: vec![Buffer::new(address, length)], name: Buffer::default(), header: None }
     }
 
-    pub(crate) fn of_vector(thread: Tid, array: u64, count: u64) -> Result<Message> {
-        Ok(Message { buffers: vector(thread, array, count)?, ..Message::of_buffer(thread, 0, 0) })
+    pub(crate) fn from_vector(thread: Tid, array: u64, count: u64) -> Result<Message> {
+        Ok(Message { buffers: vector(thread, array, count)?, ..Message::from_buffer(thread, 0, 0) })
     }
 
     fn from_header(thread: Tid, header: u64, flags: i32) -> Result<Message> {

@@ -17,7 +17,7 @@ const SECTOR: usize = 512;
 impl Inode {
     /// A file with atomic sectors, whose present content is durable.
     pub fn with_sectors(number: u64, bytes: Pages) -> Inode {
-        Inode::of(Content { number, has_sectors: true, durable: bytes.clone(), bytes, ..Content::default() })
+        Inode::new(Content { number, has_sectors: true, durable: bytes.clone(), bytes, ..Content::default() })
     }
 }
 
