@@ -71,9 +71,9 @@ impl EventType {
     }
 }
 
-/// A violated rule for the order of events.
+/// A violated rule for the order of events. `P` identifies the process: by its number, unless a reader knows its name.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-pub enum BrokenRule {
+pub enum BrokenRule<P = u32> {
     /// A process invoked an operation while another was open.
     #[error(
         "process {process} invokes {} while its {} (event {opened}) is still open: \
@@ -83,7 +83,7 @@ pub enum BrokenRule {
     )]
     StillOpen {
         /// The process.
-        process: u32,
+        process: P,
         /// The function invoked now.
         function: String,
         /// The function of the open operation.
@@ -98,7 +98,7 @@ pub enum BrokenRule {
     )]
     NothingOpen {
         /// The process.
-        process: u32,
+        process: P,
         /// The completed function.
         function: String,
     },
@@ -110,7 +110,7 @@ pub enum BrokenRule {
     )]
     OtherFunction {
         /// The process.
-        process: u32,
+        process: P,
         /// The function of the completion.
         function: String,
         /// The function of the invocation.
@@ -125,7 +125,7 @@ pub enum BrokenRule {
     )]
     OtherKey {
         /// The process.
-        process: u32,
+        process: P,
         /// The function.
         function: String,
         /// The key of the completion.

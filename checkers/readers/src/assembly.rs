@@ -480,7 +480,7 @@ impl Assembly {
         let added = if alone { self.history.push_alone(event) } else { self.history.push_client(event) };
         match added {
             Ok(_) => Ok(()),
-            Err(rule) if names_process => Err((place(), self.clients.with_names(rule.to_string()))),
+            Err(rule) if names_process => Err((place(), self.clients.describe(rule))),
             Err(_) => Err((place(), NO_PROCESS.to_owned())),
         }
     }
@@ -510,12 +510,9 @@ impl Assembly {
         }
         let function = self.history.name_of(function);
         let first = self.completed_alone.get_or_insert_with(|| {
-            let rule = |process| BrokenRule::NothingOpen { process, function: function.to_owned() }.to_string();
-            let problem = process.map_or_else(
-                || NO_PROCESS.to_owned(),
-                |process| format!("{} (reverse a text that begins with its newest event)", rule(process)),
-            );
-            (place(), self.clients.with_names(problem))
+            let Some(process) = process else { return (place(), NO_PROCESS.to_owned()) };
+            let rule = self.clients.describe(BrokenRule::NothingOpen { process, function: function.to_owned() });
+            (place(), format!("{rule} (reverse a text that begins with its newest event)"))
         });
         if function == "txn" { Ok(true) } else { Err(first.clone()) }
     }

@@ -1,10 +1,9 @@
 //! Assigns numbers to clients, some of which have names in the source, and distinguishes them from the nemesis.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 use rustc_hash::FxHashMap;
-use shakedown_history::EventType;
+use shakedown_history::{BrokenRule, EventType};
 
 #[derive(Default)]
 pub(crate) struct Clients {
@@ -63,20 +62,29 @@ impl Clients {
         self.named.iter().map(|(name, place)| (self.renumbered(FIRST_NAMED + place), name.clone())).collect()
     }
 
-    /// Replaces the temporary numbers of named clients in a message by their names.
-    pub(crate) fn with_names(&self, sentence: String) -> String {
-        let named = |place: u32| self.named.iter().find(|(_, known)| **known == place).map(|(name, _)| name);
-        let mut parts = sentence.split("process ");
-        let mut renamed = parts.next().unwrap_or_default().to_owned();
-        for part in parts {
-            let digits = part.bytes().take_while(u8::is_ascii_digit).count();
-            let place = part[..digits].parse::<u32>().ok().and_then(|number| number.checked_sub(FIRST_NAMED));
-            let _ = match place.and_then(named) {
-                Some(name) => write!(renamed, "process {name}{}", &part[digits..]),
-                None => write!(renamed, "process {part}"),
-            };
-        }
-        renamed
+    /// The sentence for a broken rule, with the client as the source writes it.
+    pub(crate) fn describe(&self, rule: BrokenRule) -> String {
+        use BrokenRule::{NothingOpen, OtherFunction, OtherKey, StillOpen, TooLong};
+        let named = match rule {
+            StillOpen { process, function, open, opened } => {
+                StillOpen { process: self.label(process), function, open, opened }
+            }
+            NothingOpen { process, function } => NothingOpen { process: self.label(process), function },
+            OtherFunction { process, function, open, opened } => {
+                OtherFunction { process: self.label(process), function, open, opened }
+            }
+            OtherKey { process, function, key, opened_key } => {
+                OtherKey { process: self.label(process), function, key, opened_key }
+            }
+            TooLong => TooLong,
+        };
+        named.to_string()
+    }
+
+    /// The name of the client with this temporary number, or the number if the client has no name.
+    fn label(&self, process: u32) -> String {
+        let named = self.named.iter().find(|(_, place)| process.checked_sub(FIRST_NAMED) == Some(**place));
+        named.map_or_else(|| process.to_string(), |(name, _)| name.to_string())
     }
 }
 
