@@ -18,46 +18,63 @@ const OF_SETS: [&str; 2] = ["remove", "contains"];
 
 /// Copies the result of such operations to their argument. *Cost:* linear in the number of operations.
 pub(crate) fn fill_from_results(history: &mut History, is_declared: bool) {
-    let writes: Vec<ValueId> = WRITE.iter().filter_map(|name| history.id_of(&Value::text(name))).collect();
-    let is_revealed = |operation: &Operation<'_>| {
-        operation.argument_id() == ValueId::NIL
-            && operation.result_id() != ValueId::NIL
-            && operation.outcome() == Outcome::Ok
-            && writes.contains(&operation.function_id())
-            && !matches!(history.item(operation.result_id()), Item::Bool(_))
-            && !is_packed(history.item(operation.result_id()))
-    };
-    let rows: Vec<usize> = history.operations().filter(is_revealed).map(|operation| operation.id().row()).collect();
+    let mut writes: Vec<ValueId> = WRITE.iter().filter_map(|name| function_id(history, name)).collect();
+    let revealing = history.operations().filter(|operation| reveals_argument(*operation, &writes));
+    let rows: Vec<usize> = revealing.map(|operation| operation.id().row()).collect();
     if rows.is_empty() {
         return;
     }
-    let is_ok =
-        |operation: Operation<'_>, function| operation.function_id() == function && operation.outcome() == Outcome::Ok;
-    let [add, remove, read] = ["add", "remove", "read"].map(|name| history.id_of(&Value::text(name)));
-    let shows_elements =
-        |operation: Operation<'_>| matches!(history.item(operation.result_id()), Item::List(_) | Item::Map(_));
-    let of_sets: Vec<ValueId> = OF_SETS.iter().filter_map(|name| history.id_of(&Value::text(name))).collect();
-    let are_sets = history.operations().any(|operation| {
-        of_sets.contains(&operation.function_id())
-            || read.is_some_and(|read| is_ok(operation, read)) && shows_elements(operation)
-    });
-    let is_never_named = |function| {
-        !history.operations().any(|operation| is_ok(operation, function) && operation.argument_id() != ValueId::NIL)
-    };
-    let known: Vec<ValueId> = writes
-        .into_iter()
-        .filter(|&function| match Some(function) {
+
+    let add = function_id(history, "add");
+    let remove = function_id(history, "remove");
+    let are_sets = has_sets(history);
+    writes.retain(|&function| {
+        if [add, remove].contains(&Some(function)) {
             // Without `add`, `remove` deletes a key, and may return its value.
-            of_set if of_set == add || of_set == remove => are_sets && add.is_some(),
-            _ => is_declared || is_never_named(function),
-        })
-        .collect();
+            are_sets && add.is_some()
+        } else {
+            is_declared || !ever_has_argument(history, function)
+        }
+    });
+
     let columns = history.columns_mut();
     for row in rows {
-        if known.contains(&columns.function[row]) {
+        if writes.contains(&columns.function[row]) {
             columns.argument[row] = columns.result[row];
         }
     }
+}
+
+fn function_id(history: &History, name: &str) -> Option<ValueId> {
+    history.id_of(&Value::text(name))
+}
+
+/// True for a successful write without an argument, whose result may be that argument.
+fn reveals_argument(operation: Operation<'_>, writes: &[ValueId]) -> bool {
+    let history = operation.history();
+    operation.argument_id() == ValueId::NIL
+        && operation.result_id() != ValueId::NIL
+        && operation.outcome() == Outcome::Ok
+        && writes.contains(&operation.function_id())
+        && !matches!(history.item(operation.result_id()), Item::Bool(_))
+        && !is_packed(history.item(operation.result_id()))
+}
+
+fn has_sets(history: &History) -> bool {
+    let read = function_id(history, "read");
+    let of_sets = OF_SETS.map(|name| function_id(history, name));
+    history.operations().any(|operation| {
+        let function = Some(operation.function_id());
+        let is_answered_read = function == read && operation.outcome() == Outcome::Ok;
+        of_sets.contains(&function)
+            || is_answered_read && matches!(history.item(operation.result_id()), Item::List(_) | Item::Map(_))
+    })
+}
+
+/// Only successful operations count.
+fn ever_has_argument(history: &History, function: ValueId) -> bool {
+    let mut operations = history.operations().filter(|operation| operation.function_id() == function);
+    operations.any(|operation| operation.outcome() == Outcome::Ok && operation.argument_id() != ValueId::NIL)
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashSet;
 use shakedown_history::internal::ClientEvent;
-use shakedown_history::{EventType, History, NEVER, NemesisEvent, Outcome, Place};
+use shakedown_history::{EventType, History, NEVER, NemesisEvent, Operation, OperationId, Outcome, Place, ValueId};
 
 /// Events collected for sorting.
 #[derive(Clone)]
@@ -30,56 +30,27 @@ pub(crate) enum ParsedEvent {
 impl CollectedEvents {
     /// Collects the events of an existing history with these indices.
     pub(crate) fn new(history: &History, indices: &[u64], names_process: bool, place: Place) -> CollectedEvents {
-        let mut events: Vec<CollectedEvent> = Vec::with_capacity(indices.len());
-        let index = |position: u32| indices[position as usize];
         let mut errors = history.errors().to_vec();
         errors.sort_unstable_by_key(|(id, _)| *id);
+
+        let mut events = Vec::with_capacity(indices.len());
         for operation in history.operations() {
-            let event = |position: u32, event_type, value| ClientEvent {
-                index: Some(index(position)),
-                time: None,
-                process: operation.process(),
-                event_type,
-                function: operation.function_id(),
-                key: operation.key_id(),
-                value,
-                error: None,
-                is_final: operation.is_final(),
-                node: operation.node_number(),
-            };
-            let (invoked, completed) = (operation.invoked(), operation.completed());
-            let mut wait = |position, event| {
-                events.push(CollectedEvent {
-                    index: index(position),
-                    place,
-                    event: ParsedEvent::Client(event, names_process),
-                });
-            };
             if history.has_real_time() {
-                let invocation = event(invoked, EventType::Invoke, operation.argument_id());
-                wait(invoked, ClientEvent { time: operation.invoked_at(), ..invocation });
+                let index = indices[operation.invoked() as usize];
+                let event = ParsedEvent::Client(invocation(operation, index), names_process);
+                events.push(CollectedEvent { index, place, event });
             }
-            if completed != NEVER {
-                let event_type = match operation.outcome() {
-                    Outcome::Ok => EventType::Ok,
-                    Outcome::Fail => EventType::Fail,
-                    Outcome::Info => EventType::Info,
-                };
-                let error = errors.binary_search_by_key(&operation.id(), |(id, _)| *id).ok();
-                let error = error.map(|at| history.value(errors[at].1).clone());
-                let completion = event(completed, event_type, operation.result_id());
-                wait(
-                    completed,
-                    ClientEvent { time: operation.completed_at(), error: error.map(Box::new), ..completion },
-                );
+            if operation.completed() != NEVER {
+                let index = indices[operation.completed() as usize];
+                let event = ParsedEvent::Client(completion(operation, index, &errors), names_process);
+                events.push(CollectedEvent { index, place, event });
             }
         }
-        let nemesis = history.nemesis().iter().cloned();
-        events.extend(nemesis.map(|event| CollectedEvent {
-            index: index(event.position),
-            place,
-            event: ParsedEvent::Nemesis(event),
-        }));
+        for event in history.nemesis() {
+            let index = indices[event.position as usize];
+            events.push(CollectedEvent { index, place, event: ParsedEvent::Nemesis(event.clone()) });
+        }
+
         // Restores the order of the lines, in which the index increased.
         events.sort_unstable_by_key(|collected| collected.index);
         CollectedEvents { events, known: indices.iter().copied().collect() }
@@ -121,6 +92,37 @@ impl CollectedEvents {
                 &mut collected.event;
             *time = time.map(&change);
         }
+    }
+}
+
+fn invocation(operation: Operation<'_>, index: u64) -> ClientEvent {
+    ClientEvent {
+        index: Some(index),
+        time: operation.invoked_at(),
+        process: operation.process(),
+        event_type: EventType::Invoke,
+        function: operation.function_id(),
+        key: operation.key_id(),
+        value: operation.argument_id(),
+        error: None,
+        is_final: operation.is_final(),
+        node: operation.node_number(),
+    }
+}
+
+fn completion(operation: Operation<'_>, index: u64, sorted_errors: &[(OperationId, ValueId)]) -> ClientEvent {
+    let event_type = match operation.outcome() {
+        Outcome::Ok => EventType::Ok,
+        Outcome::Fail => EventType::Fail,
+        Outcome::Info => EventType::Info,
+    };
+    let error = sorted_errors.binary_search_by_key(&operation.id(), |(id, _)| *id).ok();
+    ClientEvent {
+        time: operation.completed_at(),
+        event_type,
+        value: operation.result_id(),
+        error: error.map(|at| Box::new(operation.history().value(sorted_errors[at].1).clone())),
+        ..invocation(operation, index)
     }
 }
 

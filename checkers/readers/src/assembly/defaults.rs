@@ -9,12 +9,11 @@
 use std::collections::BTreeSet;
 
 use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
-use shakedown_history::{History, Operation, Outcome, Value};
+use shakedown_history::{History, Operation, Value};
 
 use super::plain::Parts;
-use super::store_answers::{has_condition, is_always_conditional, usual_meaning};
+use super::store_answers::{has_condition, is_always_conditional, is_answered_write, usual_meaning};
 use crate::account::Account;
-use crate::formats::column::has_result;
 use crate::formats::detail::{APPLIED, Detail, EXISTED, PREVIOUS, RESULT, map_of, truth_in};
 use crate::mapping::{MARK, Mapping, Omitted, Slot, is_packed};
 use crate::question::{IGNORED, OK_OR_NIL, OMITTED, OpenQuestion, ZERO};
@@ -70,17 +69,13 @@ pub(super) fn of_deletes(history: History, account: &mut Account, renaming: &Ren
         return history;
     }
 
-    let is_delete = |one: &Operation<'_>| StoreFunction::named(one.function()) == Some(StoreFunction::Delete);
-    let deletes = || history.operations().filter(is_answered_write).filter(is_delete);
-    let existed = |one: Operation<'_>| answer_of(one).get(EXISTED.name()).cloned();
-    let says_more =
-        |one: Operation<'_>| answer_of(one).get(RESULT.name()).is_some_and(|result| !is_acknowledgement(result));
-    let Some(missed) = deletes().find(|one| existed(*one) == Some(Value::Bool(false))) else { return history };
+    let missed = answered_deletes(&history).find(|delete| existed(*delete) == Some(Value::Bool(false)));
+    let Some(missed) = missed else { return history };
 
     let function = missed.function().to_owned();
     let new = renaming.of_result(&function);
-    let has_bare = deletes().any(|one| existed(one).is_none());
-    let is_stated = deletes().any(|one| existed(one) == Some(Value::Bool(true)) || says_more(one));
+    let has_bare = answered_deletes(&history).any(|delete| existed(delete).is_none());
+    let is_stated = answered_deletes(&history).any(says_more_than_success);
     if !has_bare || is_stated || new.is_some_and(|new| new != EXISTED.name()) {
         return history;
     }
@@ -95,8 +90,19 @@ pub(super) fn of_deletes(history: History, account: &mut Account, renaming: &Ren
     with_defaults(history, &[default], account, renaming)
 }
 
-fn is_answered_write(operation: &Operation<'_>) -> bool {
-    operation.outcome() == Outcome::Ok && !has_result(operation.function())
+fn answered_deletes(history: &History) -> impl Iterator<Item = Operation<'_>> {
+    let writes = history.operations().filter(is_answered_write);
+    writes.filter(|write| StoreFunction::named(write.function()) == Some(StoreFunction::Delete))
+}
+
+fn existed(delete: Operation<'_>) -> Option<Value> {
+    answer_of(delete).get(EXISTED.name()).cloned()
+}
+
+fn says_more_than_success(delete: Operation<'_>) -> bool {
+    let answer = answer_of(delete);
+    answer.get(EXISTED.name()) == Some(&Value::Bool(true))
+        || answer.get(RESULT.name()).is_some_and(|result| !is_acknowledgement(result))
 }
 
 fn answer_of(operation: Operation<'_>) -> Parts {

@@ -24,40 +24,58 @@ impl Assembly {
         if index.is_none() && matches!(event, ParsedEvent::Client(..)) {
             self.has_indices = Some(false);
         }
-        let (history, invoked, alone) = (&self.history, self.invoked, self.completed_alone.is_some());
-        let may_be_deferred =
-            || matches!(&event, ParsedEvent::Client(event, _) if breaks_order(history, event, invoked, alone));
-        match self.order.place_event(history.next_position(), index, may_be_deferred) {
-            Placement::Next => return self.admit(event, place),
-            Placement::Deferred => {}
+
+        let position = self.history.next_position();
+        let placement = self.order.place_event(position, index, || {
+            let ParsedEvent::Client(event, _) = &event else { return false };
+            breaks_order(&self.history, event, self.invoked, self.completed_alone.is_some())
+        });
+        match placement {
+            Placement::Next => self.admit(event, place),
+            Placement::Deferred => self.hold_back(index, event, place),
             Placement::Duplicate => {
-                let completed = |event: &ClientEvent| history.open_operation(event.process).map(Operation::index);
-                let numbers_operations = matches!(&event, ParsedEvent::Client(event, _)
-                    if event.event_type != EventType::Invoke && completed(event) == index);
-                if !numbers_operations {
-                    self.duplicate = Some((history.next_position(), place(), index.unwrap_or_default()));
+                if !self.repeats_index_of_invocation(&event, index) {
+                    self.duplicate = Some((position, place(), index.unwrap_or_default()));
                 }
-                (self.order, self.has_indices) = (Order::Lines, Some(false));
-                return self.admit(event, place);
+                self.admit_in_order_of_lines(event, place)
             }
         }
+    }
+
+    /// True for a completion with the index of its invocation. Such indices number operations, not events.
+    fn repeats_index_of_invocation(&self, event: &ParsedEvent, index: Option<u64>) -> bool {
+        let ParsedEvent::Client(event, _) = event else { return false };
+        event.event_type != EventType::Invoke
+            && self.history.open_operation(event.process).map(Operation::index) == index
+    }
+
+    fn hold_back(
+        &mut self,
+        index: Option<u64>,
+        event: ParsedEvent,
+        place: impl Fn() -> Place,
+    ) -> Result<(), EventError> {
+        // Later events may belong before those that were already added, so these are held back too.
         if let Order::Increasing(indices) = &self.order {
             let names_process = self.events_name_process.unwrap_or(true);
-            self.order = Order::Collected(CollectedEvents::new(history.so_far(), indices, names_process, place()));
+            let collected = CollectedEvents::new(self.history.so_far(), indices, names_process, place());
+            self.order = Order::Collected(collected);
             self.history = std::mem::take(&mut self.history).without_events();
         }
         let Order::Collected(collected) = &mut self.order else { return self.admit(event, place) };
-        let event = match index {
-            None => event,
-            Some(number) => match collected.add(number, event, place()) {
-                Ok(()) => return Ok(()),
-                Err(DuplicateIndex { event, numbers_operations }) => {
-                    let position = collected.events.len() as u32;
-                    self.duplicate = (!numbers_operations).then(|| (position, place(), number));
-                    event
-                }
-            },
+
+        // Indices give no order if one is missing or repeated.
+        let Some(index) = index else { return self.admit_in_order_of_lines(event, place) };
+        let Err(DuplicateIndex { event, numbers_operations }) = collected.add(index, event, place()) else {
+            return Ok(());
         };
+        let position = collected.events.len() as u32;
+        self.duplicate = (!numbers_operations).then(|| (position, place(), index));
+        self.admit_in_order_of_lines(event, place)
+    }
+
+    /// Ignores indices from now on, and adds this event after any that were held back.
+    fn admit_in_order_of_lines(&mut self, event: ParsedEvent, place: impl Fn() -> Place) -> Result<(), EventError> {
         self.has_indices = Some(false);
         self.begin_again()?;
         self.admit(event, place)

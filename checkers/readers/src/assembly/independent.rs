@@ -89,6 +89,16 @@ impl Pairs {
             _ => Pairs::Unknown,
         }
     }
+
+    /// Adds the evidence from one event. `None` if it contradicts the earlier ones.
+    #[inline(always)]
+    fn with(self, evidence: Pairs) -> Option<Pairs> {
+        match (self, evidence) {
+            (Pairs::Other, _) | (_, Pairs::Unknown) => Some(self),
+            (Pairs::Values, Pairs::Tuples) | (Pairs::Tuples, Pairs::Values) => None,
+            _ => Some(evidence),
+        }
+    }
 }
 
 /// True for the answer `[7 true]` to a question about `[7 1]`. Without keys, the answer would be `true` or
@@ -152,7 +162,7 @@ impl IndependentKeys {
         open: Option<Operation<'_>>,
         place: impl Fn() -> Place,
     ) -> Result<(), (Place, String)> {
-        let Some(function) = Function::named(function).filter(|_| event.key.is_none()) else {
+        let (Some(function), None) = (Function::named(function), event.key) else {
             self.pairs = Pairs::Other;
             return Ok(());
         };
@@ -161,19 +171,15 @@ impl IndependentKeys {
             return Ok(());
         }
         self.has_other_operations |= !function.is_of_registers;
+
         // Once pairs are known to contain keys, a further pair cannot change that.
         let is_usual = self.pairs == Pairs::Tuples && matches!(value, Item::List(items) if items.len() == 2);
-        self.pairs =
-            match (self.pairs, if is_usual { Pairs::Unknown } else { Pairs::new(event, value, function, open) }) {
-                (Pairs::Other, _) => Pairs::Other,
-                (known, Pairs::Unknown) => known,
-                (Pairs::Values, Pairs::Tuples) | (Pairs::Tuples, Pairs::Values) => {
-                    let problem = "found reads both with and without a key: \
-                               expected `[key nil]` in all reads or in none";
-                    return Err((place(), problem.to_owned()));
-                }
-                (_, evidence) => evidence,
-            };
+        if !is_usual {
+            let problem = "found reads both with and without a key: expected `[key nil]` in all reads or in none";
+            let evidence = Pairs::new(event, value, function, open);
+            self.pairs = self.pairs.with(evidence).ok_or_else(|| (place(), problem.to_owned()))?;
+        }
+
         if matches!(self.pairs, Pairs::Unknown | Pairs::Tuples)
             && self.misfit.is_none()
             && let Some(problem) = misfit(event, value, function, open)

@@ -93,23 +93,11 @@ impl Joined {
 
     /// Checks that every client event has a timestamp, and that all use the same clock.
     fn check_times(&self) -> Result<(), WrongInFile> {
-        let (mut is_calendar, mut first) = (None, None);
+        let mut first = None;
         for (file, events) in self.files.iter().enumerate() {
             for event in events.iter().filter(|event| matches!(event.parsed, ParsedEvent::Client(..))) {
-                let Some(time) = event.time else {
-                    let problem = "found an event without a time: joined files need a time in every event, or indices \
-                                   that are unique across all files";
-                    return Err((file, event.place, problem.to_owned()));
-                };
-                let first = *first.get_or_insert(time);
-                if moment::mixes_units(first.min(time), first.max(time)) {
-                    return Err((file, event.place, moment::MIXED_UNITS.to_owned()));
-                }
-                if *is_calendar.get_or_insert(time >= CALENDAR) != (time >= CALENDAR) {
-                    let problem = "found a time with another origin than in previous files: expected dates in all \
-                                   joined files, or in none";
-                    return Err((file, event.place, problem.to_owned()));
-                }
+                first = first.or(event.time);
+                check_time(event.time, first).map_err(|problem| (file, event.place, problem.to_owned()))?;
             }
         }
         Ok(())
@@ -146,4 +134,20 @@ impl Joined {
             }
         }
     }
+}
+
+/// Checks that a time exists, and has the unit and the origin of the first one.
+fn check_time(time: Option<u64>, first: Option<u64>) -> Result<(), &'static str> {
+    let (Some(time), Some(first)) = (time, first) else {
+        return Err("found an event without a time: joined files need a time in every event, or indices \
+                    that are unique across all files");
+    };
+    if moment::mixes_units(first.min(time), first.max(time)) {
+        return Err(moment::MIXED_UNITS);
+    }
+    if (first >= CALENDAR) != (time >= CALENDAR) {
+        return Err("found a time with another origin than in previous files: expected dates in all \
+                    joined files, or in none");
+    }
+    Ok(())
 }

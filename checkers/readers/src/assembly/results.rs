@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rustc_hash::FxHashMap;
 use shakedown_history::internal::{StoreFunction, is_acknowledgement};
-use shakedown_history::{History, Item, Outcome, ValueId};
+use shakedown_history::{History, Item, Operation, Outcome, ValueId};
 
 use crate::formats::column::has_result;
 use crate::proposal::Totals;
@@ -27,6 +27,46 @@ struct Returns {
     truths: [bool; 2],
 }
 
+impl Returns {
+    fn new(function: &str) -> Returns {
+        Returns { is_blind: !has_result(function), ..Returns::default() }
+    }
+
+    fn add(&mut self, operation: Operation<'_>, function: &str) {
+        self.all += 1;
+        self.has_argument |= operation.argument_id() != ValueId::NIL;
+        if operation.outcome() != Outcome::Ok {
+            return;
+        }
+
+        self.successes += 1;
+        self.has_key |= operation.key_id().is_some();
+        self.has_value |= operation.result_id() != ValueId::NIL;
+        if !self.is_blind || operation.result_id() == operation.argument_id() || self.first_result.is_some() {
+            return;
+        }
+
+        let result = operation.history().item(operation.result_id());
+        if let Item::Bool(truth) = result {
+            self.truths[usize::from(truth)] = true;
+        }
+        if is_telling_truth(result, function) {
+            self.first_truth.get_or_insert(operation.index());
+        } else if !is_acknowledgement(&result.to_value()) {
+            self.first_result = Some(operation.index());
+        }
+    }
+}
+
+/// True for a truth value that may say more than that the write succeeded.
+fn is_telling_truth(result: Item<'_>, function: &str) -> bool {
+    match result {
+        Item::Bool(truth) => !truth || StoreFunction::named(function) == Some(StoreFunction::Delete),
+        // Sets may answer `[element true]`.
+        _ => matches!(result.as_pair(), Some((_, Item::Bool(_)))) && function != "cas",
+    }
+}
+
 /// The functions of a history, and what they returned.
 pub(crate) struct Results(BTreeMap<String, Returns>);
 
@@ -34,40 +74,12 @@ impl Results {
     pub(crate) fn new(history: &History) -> Results {
         let mut all: FxHashMap<ValueId, (&str, Returns)> = FxHashMap::default();
         for operation in history.operations() {
-            let first = || {
-                (operation.function(), Returns { is_blind: !has_result(operation.function()), ..Returns::default() })
-            };
-            let (function, returns) = match all.get_mut(&operation.function_id()) {
+            let id = operation.function_id();
+            let (function, returns) = match all.get_mut(&id) {
                 Some(known) => known,
-                None => all.entry(operation.function_id()).or_insert_with(first),
+                None => all.entry(id).or_insert((operation.function(), Returns::new(operation.function()))),
             };
-            returns.all += 1;
-            returns.has_argument |= operation.argument_id() != ValueId::NIL;
-            if operation.outcome() != Outcome::Ok {
-                continue;
-            }
-
-            let result = operation.result_id();
-            returns.successes += 1;
-            returns.has_key |= operation.key_id().is_some();
-            returns.has_value |= result != ValueId::NIL;
-            if returns.is_blind && result != operation.argument_id() && returns.first_result.is_none() {
-                if let Item::Bool(truth) = history.item(result) {
-                    returns.truths[usize::from(truth)] = true;
-                }
-                match (history.item(result), StoreFunction::named(function)) {
-                    (Item::Bool(false), _) | (Item::Bool(true), Some(StoreFunction::Delete)) => {
-                        _ = returns.first_truth.get_or_insert(operation.index())
-                    }
-                    // Sets may answer `[element true]`.
-                    (pair, _) if matches!(pair.as_pair(), Some((_, Item::Bool(_)))) && *function != "cas" => {
-                        _ = returns.first_truth.get_or_insert(operation.index())
-                    }
-                    (other, _) => {
-                        returns.first_result = (!is_acknowledgement(&other.to_value())).then(|| operation.index())
-                    }
-                }
-            }
+            returns.add(operation, function);
         }
         Results(all.into_values().map(|(name, returns)| (name.to_owned(), returns)).collect())
     }

@@ -1,7 +1,7 @@
 //! Gives the arguments and answers of a store the names that its model has for them. One `put` that returns `a` may
 //! repeat its argument or name the previous value, so all operations of a function decide together.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod conventions;
 
 use rustc_hash::FxHashSet;
 use shakedown_history::internal::{StoreFunction, is_acknowledgement, is_zero};
@@ -11,10 +11,9 @@ use crate::account::Account;
 use crate::formats::column::has_result;
 use crate::formats::detail::{Detail, IF_VALUE, RESULT, map_of, returns_data, truth_in};
 use crate::mapping::MARK;
-use crate::proposal::Survey;
-use crate::question::{IGNORED, OK_OR_NIL, OpenQuestion, Stake};
+use crate::question::OK_OR_NIL;
 use crate::renaming::Renaming;
-use crate::words::says_ok;
+use conventions::Conventions;
 
 /// The answer of a write: its bare result, and its named parts.
 struct Answer<'a> {
@@ -25,122 +24,116 @@ struct Answer<'a> {
 }
 
 pub(super) fn named_for_store(history: &History, account: &mut Account, renaming: &Renaming) -> History {
-    let packed = renaming.has_opaque_values().then(|| with_documents_packed(history)).flatten();
+    let packed = if renaming.has_opaque_values() { with_documents_packed(history) } else { None };
     let history = packed.as_ref().unwrap_or(history);
 
-    // The written values that could be mistaken for the parts of an answer, or for no value.
-    let is_ambiguous = |value: &&Value| matches!(value, Value::Map(_)) || is_zero(value) && **value != Value::Nil;
-    let ambiguous: FxHashSet<&Value> = history.operations().map(written).filter(is_ambiguous).collect();
-    let is_answered_write = |one: &Operation<'_>| one.outcome() == Outcome::Ok && !has_result(one.function());
-    let is_declared = renaming.mapping().is_some();
-    let has_whole_operations = account.draft.has_whole_operations;
-    let answer_of_write = |id| {
-        let operation = history.operation(id);
-        let mut answer = Answer::new(operation, &ambiguous);
-        let has_no_result = has_whole_operations && !answer.is_explicit;
-        let has_usual_meaning = is_declared && renaming.of_result(operation.function()).is_none();
-        answer.result.take_if(|result| {
-            has_no_result || has_usual_meaning && says_nothing(operation, result, answer.is_explicit)
-        });
-        answer
-    };
-
-    let mut results: BTreeMap<&str, Vec<_>> = BTreeMap::new();
-    let mut refusals_show_value = is_declared;
-    let mut first_refusal = None;
-    for operation in history.operations().filter(is_answered_write) {
-        let answer @ Answer { result, is_explicit, .. } = answer_of_write(operation.id());
-        first_refusal = first_refusal.or(answer.previous_of_refusal().map(|_| operation.index()));
-        refusals_show_value |= answer.previous_of_refusal().is_some_and(|at| !is_zero(&answer.parts[at].1));
-        let is_echo = result.is_some_and(|result| result == written(operation) || result == operation.argument());
-        results.entry(operation.function()).or_default().extend(result.map(|value| Returned {
-            value,
-            is_echo,
-            is_explicit,
-            is_conditional: is_conditional(&operation),
-        }));
-    }
-
-    if !refusals_show_value && let Some(index) = first_refusal {
-        let finding =
-            format!("`previous` of the refused write #{index} was taken as padding, because no refusal shows a value");
-        account.survey.ask(0, OpenQuestion::new(finding, "previous", IGNORED, &[]).at_stake(Stake::Noted, Stake::None));
-    }
-
-    let mut meanings = BTreeMap::new();
-    for (function, results) in &results {
-        let meaning = meaning(function, results, history, renaming, &mut account.survey);
-        if results.iter().any(|one| !one.is_echo || one.is_explicit) {
-            account.inferred.results.push(((*function).to_owned(), meaning.unwrap_or(IGNORED).to_owned()));
-        }
-        meanings.insert(*function, meaning);
-    }
-
-    let silent_writes: BTreeSet<&str> = results
-        .iter()
-        .filter(|(name, results)| are_plain_writes_silent(name, results))
-        .map(|(name, _)| *name)
-        .collect();
-    let may_be_refused = |one: Operation<'_>| is_conditional(&one) || !silent_writes.contains(one.function());
+    let ambiguous = history.operations().map(written).filter(|value| is_ambiguous(value)).collect();
+    let reader = AnswerReader { renaming, ambiguous, has_whole_operations: account.draft.has_whole_operations };
+    let conventions = Conventions::new(history, &reader, account);
 
     history.rewritten(|operation| {
         let result = match StoreFunction::named(operation.function()) {
-            Some(function) if is_answered_write(&operation) => {
-                let mut answer = answer_of_write(operation.id());
-                if !refusals_show_value && let Some(padding) = answer.previous_of_refusal() {
-                    answer.parts.remove(padding);
-                }
-                let meaning =
-                    meanings[operation.function()].filter(|one| *one != OK_OR_NIL || may_be_refused(operation));
-                let is_value = matches!(meaning, Some("previous" | "value"));
-                match (meaning, renaming.mapping()) {
-                    (Some(name), Some(mapping)) if is_value && renaming.of_result(operation.function()).is_some() => {
-                        answer.with_declared_value(operation, function, name, mapping.missing())
-                    }
-                    _ => answer.of_write(operation, function, meaning, &ambiguous),
-                }
-            }
-            Some(StoreFunction::Get) => {
-                let answer = Answer::new(operation, &ambiguous);
-                match answer.result {
-                    // The model would take its fields for the parts of the answer.
-                    Some(unwritten @ Value::Map(_)) if answer.parts.is_empty() && !ambiguous.contains(unwritten) => {
-                        map_of(vec![(Value::text("value"), unwritten.clone())])
-                    }
-                    _ => answer.of_read(),
-                }
-            }
-            _ if is_marked(operation.result()) => Answer::new(operation, &ambiguous).of_read(),
+            Some(function) if is_answered_write(&operation) => reader.named_write(operation, function, &conventions),
+            Some(StoreFunction::Get) => reader.named_get(operation),
+            _ if is_marked(operation.result()) => Answer::new(operation, &reader.ambiguous).of_read(),
             _ => operation.result().clone(),
         };
         (operation.key().cloned(), [with_conditions_named(operation), result])
     })
 }
 
+/// Takes the results of one history apart.
+struct AnswerReader<'a> {
+    renaming: &'a Renaming,
+    /// The written values for which [`is_ambiguous`] holds.
+    ambiguous: FxHashSet<&'a Value>,
+    has_whole_operations: bool,
+}
+
+impl AnswerReader<'_> {
+    /// The answer of a write, without a bare result that says nothing.
+    fn answer_of_write<'h>(&self, operation: Operation<'h>) -> Answer<'h> {
+        let mut answer = Answer::new(operation, &self.ambiguous);
+        let has_no_result = self.has_whole_operations && !answer.is_explicit;
+        let has_usual_meaning =
+            self.renaming.mapping().is_some() && self.renaming.of_result(operation.function()).is_none();
+        answer.result.take_if(|result| {
+            has_no_result || has_usual_meaning && says_nothing(operation, result, answer.is_explicit)
+        });
+        answer
+    }
+
+    fn named_write(&self, operation: Operation<'_>, function: StoreFunction, conventions: &Conventions<'_>) -> Value {
+        let mut answer = self.answer_of_write(operation);
+        if !conventions.refusals_show_value
+            && let Some(padding) = answer.previous_of_refusal()
+        {
+            answer.parts.remove(padding);
+        }
+
+        let meaning = conventions.meaning_of_result(operation);
+        if let Some(name @ ("previous" | "value")) = meaning
+            && let Some(mapping) = self.renaming.mapping()
+            && self.renaming.of_result(operation.function()).is_some()
+        {
+            return answer.with_declared_value(operation, function, name, mapping.missing());
+        }
+        answer.of_write(operation, function, meaning, &self.ambiguous)
+    }
+
+    fn named_get(&self, operation: Operation<'_>) -> Value {
+        let answer = Answer::new(operation, &self.ambiguous);
+        match answer.result {
+            // The model would take its fields for the parts of the answer.
+            Some(unwritten @ Value::Map(_)) if answer.parts.is_empty() && !self.ambiguous.contains(unwritten) => {
+                map_of(vec![(Value::text("value"), unwritten.clone())])
+            }
+            _ => answer.of_read(),
+        }
+    }
+}
+
+/// True for a value that could be mistaken for the parts of an answer, or for no value.
+fn is_ambiguous(value: &Value) -> bool {
+    matches!(value, Value::Map(_)) || is_zero(value) && *value != Value::Nil
+}
+
+pub(super) fn is_answered_write(operation: &Operation<'_>) -> bool {
+    operation.outcome() == Outcome::Ok && !has_result(operation.function())
+}
+
 /// Packs the documents whose fields have the names of conditions or of the parts of answers.
 fn with_documents_packed(history: &History) -> Option<History> {
-    let is_document = |value: &Value| matches!(value, Value::Map(fields) if !is_marked(value) && fields.iter().any(|(name, _)| detail_named(name).is_some()));
-    let has_documents = |one: Operation<'_>| {
-        StoreFunction::named(one.function()).is_some_and(StoreFunction::has_one_key)
-            && (is_document(one.argument()) || is_document(one.result()))
-    };
+    if !history.operations().any(has_documents) {
+        return None;
+    }
 
-    history.operations().any(has_documents).then(|| {
-        history.rewritten(|one| {
-            let [mut argument, mut result] = [one.argument(), one.result()].map(Value::clone);
-            let packed = |document: Value| vec![MARK, (Value::text("value"), document)];
-            if has_documents(one)
-                && matches!(&argument, Value::Map(fields) if is_document(&argument) && has_conditions(fields))
-            {
-                // The model sees the parts of an argument only beside a condition.
-                argument = map_of([packed(argument), vec![(Value::text("if_absent"), Value::Bool(false))]].concat());
-            }
-            if has_documents(one) && is_document(&result) {
-                result = map_of(packed(result));
-            }
-            (one.key().cloned(), [argument, result])
-        })
-    })
+    Some(history.rewritten(|operation| {
+        let values = [operation.argument().clone(), operation.result().clone()];
+        (operation.key().cloned(), if has_documents(operation) { pack_documents(values) } else { values })
+    }))
+}
+
+fn pack_documents([mut argument, mut result]: [Value; 2]) -> [Value; 2] {
+    if is_document(&argument) && matches!(&argument, Value::Map(fields) if has_conditions(fields)) {
+        // The model sees the parts of an argument only beside a condition.
+        let condition = (Value::text("if_absent"), Value::Bool(false));
+        argument = map_of(vec![MARK, (Value::text("value"), argument), condition]);
+    }
+    if is_document(&result) {
+        result = map_of(vec![MARK, (Value::text("value"), result)]);
+    }
+    [argument, result]
+}
+
+fn has_documents(operation: Operation<'_>) -> bool {
+    StoreFunction::named(operation.function()).is_some_and(StoreFunction::has_one_key)
+        && (is_document(operation.argument()) || is_document(operation.result()))
+}
+
+fn is_document(value: &Value) -> bool {
+    let Value::Map(fields) = value else { return false };
+    !is_marked(value) && fields.iter().any(|(name, _)| detail_named(name).is_some())
 }
 
 /// Under a mapping: true for a result that only repeats the argument or acknowledges the write.
@@ -159,13 +152,6 @@ fn is_marked(value: &Value) -> bool {
 
 pub(super) fn is_always_conditional(function: &str) -> bool {
     matches!(StoreFunction::named(function), Some(StoreFunction::Cas | StoreFunction::PutIfAbsent))
-}
-
-/// True if only writes with a condition answer OK. The empty result of the others is then no refusal.
-fn are_plain_writes_silent(name: &str, results: &[Returned<'_>]) -> bool {
-    !is_always_conditional(name)
-        && results.iter().any(|one| one.is_conditional)
-        && results.iter().all(|one| one.is_conditional || one.is_echo || !says_ok(one.value))
 }
 
 pub(super) fn has_condition(operation: &Operation<'_>) -> bool {
@@ -335,9 +321,9 @@ impl<'a> Answer<'a> {
                 _ => None,
             };
             self.parts.extend(applied.map(|applied| (Value::text("applied"), Value::Bool(applied))));
-            self.parts.push((Value::text(name), result.clone()));
+            self.add(name, result.clone());
         }
-        if self.parts.is_empty() { Value::Nil } else { map_of(self.parts) }
+        self.into_parts()
     }
 
     fn of_write(
@@ -347,48 +333,55 @@ impl<'a> Answer<'a> {
         meaning: Option<&str>,
         ambiguous: &FxHashSet<&Value>,
     ) -> Value {
-        let is_missing = |value: &Value| is_zero(value) && !ambiguous.contains(value);
+        use StoreFunction::{Cas, Delete, PutIfAbsent, Swap};
+        let Some(result) = self.result else { return self.into_parts() };
         let is_refused = self.parts.contains(&(Value::text("applied"), Value::Bool(false)));
-        let is_stated = |result: &Value| self.is_explicit || result != operation.argument();
-        let mut add = |name: &str, value: Value| self.parts.push((Value::text(name), value));
-        match (meaning, self.result) {
-            (Some(name @ ("applied" | "existed")), Some(result)) => match truth_in(result) {
-                Some(truth) => add(name, Value::Bool(truth)),
-                None if is_acknowledgement(result) || !is_stated(result) => {}
+        let is_missing = || is_zero(result) && !ambiguous.contains(result);
+
+        match meaning {
+            Some(name @ ("applied" | "existed")) => match truth_in(result) {
+                Some(truth) => self.add(name, Value::Bool(truth)),
+                None if is_acknowledgement(result) || !self.is_stated(operation) => {}
                 // The model refuses it.
-                None => add(name, result.clone()),
+                None => self.add(name, result.clone()),
             },
-            (Some(OK_OR_NIL), Some(result)) => add("applied", Value::Bool(is_stated(result) && !is_zero(result))),
-            (_, Some(result)) if is_refused && is_missing(result) => {}
-            (_, Some(result @ Value::Bool(false)))
-                if is_missing(result) && !matches!(function, StoreFunction::Delete | StoreFunction::Swap) =>
-            {
-                add("applied", Value::Bool(false))
+            Some(OK_OR_NIL) => self.add("applied", Value::Bool(self.is_stated(operation) && !is_zero(result))),
+            _ if is_refused && is_missing() => {}
+            _ if *result == Value::Bool(false) && is_missing() && !matches!(function, Delete | Swap) => {
+                self.add("applied", Value::Bool(false));
             }
-            (Some("value"), Some(Value::Nil)) => {}
-            (Some(name), Some(result)) => {
+            Some("value") if *result == Value::Nil => {}
+            Some(name) => {
                 // A conditional write that returns the value which it found has applied if that is the expected one.
-                match (name, function, expected_value(operation.argument())) {
-                    ("previous", StoreFunction::PutIfAbsent, _) => add("applied", Value::Bool(is_missing(result))),
-                    ("previous", StoreFunction::Cas, Some(expected)) => add("applied", Value::Bool(expected == result)),
-                    ("value", StoreFunction::Cas, _) if !is_refused && result != new_value(operation) => {
-                        add("applied", Value::Bool(false))
-                    }
-                    _ => {}
+                let applied = match (name, function) {
+                    ("previous", PutIfAbsent) => Some(is_missing()),
+                    ("previous", Cas) => expected_value(operation.argument()).map(|expected| expected == result),
+                    ("value", Cas) if !is_refused && result != new_value(operation) => Some(false),
+                    _ => None,
+                };
+                if let Some(applied) = applied {
+                    self.add("applied", Value::Bool(applied));
                 }
-                add(name, result.clone());
+                self.add(name, result.clone());
             }
-            _ => {}
+            None => {}
         }
+        self.into_parts()
+    }
+
+    /// False if the result may only repeat the argument.
+    fn is_stated(&self, operation: Operation<'_>) -> bool {
+        self.is_explicit || self.result != Some(operation.argument())
+    }
+
+    fn add(&mut self, name: &str, value: Value) {
+        self.parts.push((Value::text(name), value));
+    }
+
+    /// The named parts as a map, or nil if there are none.
+    fn into_parts(self) -> Value {
         if self.parts.is_empty() { Value::Nil } else { map_of(self.parts) }
     }
-}
-
-struct Returned<'a> {
-    value: &'a Value,
-    is_echo: bool,
-    is_conditional: bool,
-    is_explicit: bool,
 }
 
 /// The meaning of a result for which a mapping declares none.
@@ -402,85 +395,4 @@ pub(super) fn usual_meaning(function: StoreFunction) -> &'static str {
         // The model refuses it.
         _ => RESULT.name(),
     }
-}
-
-/// The name for the results of a function. `None` if they say nothing.
-fn meaning<'a>(
-    name: &str,
-    results: &[Returned<'_>],
-    history: &History,
-    renaming: &'a Renaming,
-    survey: &mut Survey,
-) -> Option<&'a str> {
-    use StoreFunction::{Append, Batch, Cas, Decrement, Delete, Increment, PutIfAbsent, Swap};
-    if let Some(new) = renaming.of_result(name) {
-        return (new != IGNORED).then(|| Detail::named(new).map_or(new, |detail| detail.name()));
-    }
-
-    let function = StoreFunction::named(name)?;
-    if renaming.mapping().is_some() {
-        return Some(usual_meaning(function));
-    }
-
-    let all = |holds: &dyn Fn(&Returned<'_>) -> bool| results.iter().all(holds);
-    let is_echo = |one: &Returned<'_>| one.is_echo && !(one.is_explicit && returns_data(function));
-    let are_empty = all(&|one| {
-        is_echo(one) || is_acknowledgement(one.value) || says_ok(one.value) || *one.value == Value::Bool(false)
-    });
-    let are_truths = all(&|one| {
-        one.is_echo && !one.is_explicit || matches!(one.value, Value::Nil | Value::Bool(_) | Value::Int(0 | 1))
-    });
-    let has_nil = results.iter().any(|one| one.is_explicit && is_zero(one.value) && is_acknowledgement(one.value));
-    let has_ok = results.iter().any(|one| !one.is_echo && says_ok(one.value));
-
-    let (assumed, others): (_, &[_]) = match function {
-        Swap => return (!all(&is_echo)).then_some("previous"),
-        // If all deletes answer alike, they may only say that they succeeded.
-        Delete if are_truths && !all(&|one| one.value == results[0].value) => return Some("existed"),
-        Delete if are_truths && !all(&|one| *one.value == Value::Nil) => ("existed", &[IGNORED]),
-        Increment | Decrement if !are_empty && all(&|one| is_zero(one.value)) => ("value", &["previous", IGNORED]),
-        _ if are_empty && has_ok && has_nil => (OK_OR_NIL, &[IGNORED]),
-        _ if are_empty => return None,
-        Batch => return Some("value"),
-        Increment | Decrement => ("value", &["previous"]),
-        Cas | PutIfAbsent if are_truths && !has_nil => ("applied", &["previous"]),
-        // Redis answers with the new length.
-        Append if all(&|one| is_echo(one) || matches!(one.value, Value::Int(_) | Value::Nil)) => {
-            let finding = format!("the result of {name} was ignored, but it is a number");
-            survey.ask(0, OpenQuestion::for_result(finding, name, IGNORED, &[]).at_stake(Stake::Open, Stake::None));
-            return None;
-        }
-        Append => ("value", &["previous", IGNORED]),
-        _ => ("previous", &["value", IGNORED]),
-    };
-
-    let finding = format!("the result of {name} was taken as `{assumed}`");
-    let mut question = OpenQuestion::for_result(finding, name, assumed, others);
-    if assumed == "previous" && are_unwritten_words(results, history) {
-        question.finding += ", but its words may be outcomes, to be renamed to ok or fail";
-        question.for_invalid = Stake::Open;
-    }
-
-    // Taking a plain write as refused would hide its loss.
-    let has_plain_without_ok = !is_always_conditional(name) && !all(&|one| one.is_conditional || says_ok(one.value));
-    if assumed == OK_OR_NIL && has_plain_without_ok && !are_plain_writes_silent(name, results) {
-        question.for_valid = Stake::Tried;
-        // Nil may refuse only the conditional ones, which no other name can try.
-        if results.iter().any(|one| one.is_conditional) {
-            question.for_invalid = Stake::Open;
-        }
-    }
-    survey.ask(0, question);
-    Some(assumed)
-}
-
-/// True for results such as `STORED` and `NOT_STORED`, which are more likely outcomes than values.
-fn are_unwritten_words(results: &[Returned<'_>], history: &History) -> bool {
-    let stated = results.iter().filter(|one| (one.is_explicit || !one.is_echo) && !is_zero(one.value));
-    if !stated.clone().all(|one| matches!(one.value, Value::Text(_))) {
-        return false;
-    }
-
-    let words: FxHashSet<&Value> = stated.map(|one| one.value).collect();
-    words.len() > 1 && !history.operations().any(|one| words.contains(written(one)))
 }

@@ -9,7 +9,7 @@
 use super::column::has_operations;
 use super::vocabulary::VOCABULARY;
 use super::{log, missing_columns, sessions};
-use crate::mapping::Tool;
+use crate::mapping::{Mapping, Tool};
 use crate::problem::Problem;
 use crate::records::FirstObject;
 use crate::records::{Model, Record, Rejection, Scanner, Tally};
@@ -75,34 +75,24 @@ pub(crate) fn events_in_map(text: &str) -> Option<usize> {
 impl Layout {
     /// Recognises the layout of a text. `text` is the part of its `head` for which the scanner was made.
     pub(crate) fn new(head: &[u8], text: &str, scanner: &Scanner<'_>, reader: &Reader) -> Result<Layout, Problem> {
-        let (renaming, start) = (&reader.renaming, text.trim_start());
         if sessions::are_cobra(head) {
             return Ok(Layout::Cobra);
         }
         if sessions::are_bincode(head) {
             return Ok(Layout::Bincode);
         }
-        let first_line = start.lines().next().unwrap_or_default();
-        if start.is_empty()
-            || valid_start(head).is_empty() && head.contains(&0)
-            || first_line.contains('\0') && !start.starts_with(['{', '[', 'I'])
-            || other_file(head).is_some()
-        {
+        let start = text.trim_start();
+        if is_no_text(head, start) {
             return Err(no_text(head));
         }
+
+        let renaming = &reader.renaming;
         let object = FirstObject::new(start, renaming);
+        let is_plain = object.is_none() && reader.pattern.is_none() && scanner.table.is_none();
         if let Some(mapping) = reader.mapping() {
-            let is_plain = object.is_none() && reader.pattern.is_none() && scanner.table.is_none();
-            let notation = format_of(start).filter(|format| is_plain && *format == Format::Edn);
-            let is_log =
-                || is_plain && mapping.tool == Some(Tool::Jepsen) && text.lines().take(LINES).any(log::is_of_jepsen);
-            return Ok(match notation {
-                _ if mapping.has_operations() => Layout::Operations,
-                Some(format) => Layout::Notation(format),
-                None if is_log() => Layout::Notation(Format::LogLines),
-                None => Layout::Events,
-            });
+            return Ok(Layout::for_mapping(mapping, text, is_plain));
         }
+
         if let Some(layout) = object.as_ref().and_then(FirstObject::layout) {
             return Ok(layout);
         }
@@ -111,24 +101,40 @@ impl Layout {
             let layout = if has_operations(&names) { Layout::Operations } else { Layout::Events };
             return missing_columns::one_time(table, renaming).map_or(Ok(layout), Err);
         }
-        let lines = || text.lines().take(LINES);
-        let by_lines = || {
-            lines().find_map(|line| match line.starts_with("{:") {
-                true => Some(Format::Edn),
-                false => log::is_of_jepsen(line).then_some(Format::LogLines),
-            })
-        };
-        if let Some(format) =
-            format_of(start).or_else(by_lines).filter(|_| object.is_none() && reader.pattern.is_none())
-        {
+        if is_plain && let Some(format) = format_of(start).or_else(|| format_of_lines(text)) {
             return Ok(Layout::Notation(format));
         }
+        if let Some(layout) = Layout::from_first_record(text, scanner) {
+            return Ok(layout);
+        }
+
+        if is_plain && let Some(problem) = missing_columns::missing(text, renaming) {
+            return Err(problem);
+        }
+        Ok(Layout::Events)
+    }
+
+    /// `is_plain` is true if the text begins with no JSON object, is no table, and the user gave no pattern.
+    fn for_mapping(mapping: &Mapping, text: &str, is_plain: bool) -> Layout {
+        if mapping.has_operations() {
+            Layout::Operations
+        } else if is_plain && format_of(text.trim_start()) == Some(Format::Edn) {
+            Layout::Notation(Format::Edn)
+        } else if is_plain && mapping.tool == Some(Tool::Jepsen) && text.lines().take(LINES).any(log::is_of_jepsen) {
+            Layout::Notation(Format::LogLines)
+        } else {
+            Layout::Events
+        }
+    }
+
+    /// `None` if the first lines hold no record.
+    fn from_first_record(text: &str, scanner: &Scanner<'_>) -> Option<Layout> {
+        let last_line = text.lines().take(LINES).last();
+        let end = last_line.map_or(0, |line| line.as_ptr() as usize - text.as_ptr() as usize + line.len());
+
         let mut first = FirstRecord(None);
-        let end = lines().last().map_or(0, |line| line.as_ptr() as usize - text.as_ptr() as usize + line.len());
         scanner.scan(&text[..end], 0, &mut first, &mut Tally::default()).read(scanner.beginning(), false);
-        let missing =
-            || missing_columns::missing(text, renaming).filter(|_| object.is_none() && reader.pattern.is_none());
-        first.0.map_or_else(|| missing().map_or(Ok(Layout::Events), Err), Ok)
+        first.0
     }
 
     /// True if the first object is incomplete, so that more text may show a different layout.
@@ -164,6 +170,14 @@ impl Model for FirstRecord {
     }
 }
 
+/// True for a source that is empty or binary. `start` is its text without leading blanks.
+fn is_no_text(head: &[u8], start: &str) -> bool {
+    let Some(first_line) = start.lines().next() else { return true };
+    valid_start(head).is_empty() && head.contains(&0)
+        || first_line.contains('\0') && !start.starts_with(['{', '[', 'I'])
+        || other_file(head).is_some()
+}
+
 /// The problem of a source that is empty or binary.
 fn no_text(head: &[u8]) -> Problem {
     let Some(at) = head.iter().position(|byte| !byte.is_ascii_whitespace()) else {
@@ -195,6 +209,12 @@ fn format_of(text: &str) -> Option<Format> {
         [b'r' | b'w', b'0'..=b'9', b'0'..=b'9'] => Some(Format::RuledAccesses),
         _ => None,
     }
+}
+
+/// Recognises the format of a log, in which other lines may precede the first event.
+fn format_of_lines(text: &str) -> Option<Format> {
+    let event = text.lines().take(LINES).find(|line| line.starts_with("{:") || log::is_of_jepsen(line))?;
+    Some(if event.starts_with("{:") { Format::Edn } else { Format::LogLines })
 }
 
 /// True for `[x:=1 y==2]`, but not for EDN that contains such text.

@@ -27,37 +27,24 @@ fn has_invocations(table: &Table) -> bool {
 
 /// Describes the columns that a text lacks, if it looks like a table.
 pub(crate) fn missing(head: &str, renaming: &Renaming) -> Option<Problem> {
-    let line = head.lines().find(|line| !line.trim().is_empty())?;
-    let mut table = Some(Table::separated(line)).filter(|table| table.names.len() >= 3)?.above(head);
-    if table.names.iter().any(|name| EventType::from_name(name).is_some()) {
+    let header = Table::separated(head.lines().find(|line| !line.trim().is_empty())?);
+    if header.names.len() < 3 {
+        return None;
+    }
+    if header.names.iter().any(|name| EventType::from_name(name).is_some()) {
         let problem = "found a table without a header: expected a first line with the names of the columns: \
                        `time,process,type,f,key,value` for one event per row, or `process,f,key,value,start,end` for one \
                        operation per row";
         return Some(Problem::new(0, problem));
     }
+
     // The last row may be incomplete.
-    let is_whole = |row: &Vec<String>| row.len() == table.names.len();
-    if table.rows.len() > 1 && !table.rows.last().is_some_and(is_whole) {
-        table.rows.pop();
+    let mut table = header.above(head);
+    if table.rows.len() > 1 {
+        table.rows.pop_if(|row| row.len() != table.names.len());
     }
-    let is_regular = !table.rows.is_empty() && table.rows.iter().all(is_whole);
-    let sample =
-        Sample { names: table.names.iter().map(|name| renaming.of(name)).collect(), table: &table, is_regular };
-    let missing = sample.missing();
-    let found: Option<Vec<_>> = missing.iter().map(|(column, found)| Some(((*found)?, column.name()))).collect();
-    let is_table = match sample.names.len() - sample.unknown().count() {
-        0 => is_regular && found.is_some(),
-        1 => is_regular && !head.contains('{'),
-        _ => true,
-    };
-    let lacks = (is_table && !missing.is_empty()).then(|| {
-        let (missing, names) =
-            (quoted(missing.iter().map(|(column, _)| column.name())), quoted(sample.names.iter().copied()));
-        let problem =
-            Problem::from(format!("found no column {missing} among {names}: --rename OLD=NEW translates names"));
-        found.into_iter().fold(problem, Problem::or_rename)
-    });
-    one_time(&table, renaming).or(lacks)
+
+    one_time(&table, renaming).or_else(|| Sample::new(&table, renaming).problem(head))
 }
 
 /// The first rows of a table.
@@ -70,6 +57,33 @@ struct Sample<'t> {
 }
 
 impl<'t> Sample<'t> {
+    fn new(table: &'t Table, renaming: &'t Renaming) -> Sample<'t> {
+        let names = table.names.iter().map(|name| renaming.of(name)).collect();
+        let is_regular = !table.rows.is_empty() && table.rows.iter().all(|row| row.len() == table.names.len());
+        Sample { table, names, is_regular }
+    }
+
+    /// Names the missing columns, and the renaming that would supply them all.
+    fn problem(&self, head: &str) -> Option<Problem> {
+        let missing = self.missing();
+        let advice: Option<Vec<_>> = missing.iter().map(|(column, found)| Some(((*found)?, column.name()))).collect();
+
+        // The fewer names are known, the more the rest must look like a table.
+        let is_table = match self.names.len() - self.unknown().count() {
+            0 => self.is_regular && advice.is_some(),
+            1 => self.is_regular && !head.contains('{'),
+            _ => true,
+        };
+        if !is_table || missing.is_empty() {
+            return None;
+        }
+
+        let missing = quoted(missing.iter().map(|(column, _)| column.name()));
+        let names = quoted(self.names.iter().copied());
+        let problem = format!("found no column {missing} among {names}: --rename OLD=NEW translates names");
+        Some(advice.into_iter().fold(problem.into(), Problem::or_rename))
+    }
+
     /// Each missing column, with the unknown column that could replace it, if there is exactly one.
     fn missing(&self) -> Vec<(Column, Option<&'t str>)> {
         let has = |column| has(&self.names, column);

@@ -176,37 +176,47 @@ fn read_beginnings(sessions: &mut [Vec<Transaction>]) {
 /// Converts the log of one Cobra client to events.
 pub(crate) fn cobra_events(bytes: &[u8], whole: &Whole<'_>) -> Result<Vec<u8>, ReadError> {
     whole.fits(4 * bytes.len())?;
-    let mut from = Bytes { all: bytes, at: 0 };
-    let session = from.cobra_session().ok_or_else(|| from.broken(whole.origin, "the log of a Cobra client"))?;
-    Ok(lines_of(&[session]))
+    Ok(lines_of(&[cobra_log(bytes, whole.origin)?]))
 }
 
 /// Converts the logs of all Cobra clients in a directory, if it contains any.
 pub(crate) fn cobra_folder(folder: &Path, whole: &Whole<'_>) -> io::Result<Option<Result<Vec<u8>, ReadError>>> {
-    let (mut logs, mut bytes) = (Vec::new(), 0);
+    let mut logs = Vec::new();
+    let mut bytes = 0;
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
-        if path.is_file() && path.extension().is_some_and(|extension| extension == "log") {
-            let mut head = Vec::new();
-            fs::File::open(&path)?.take(10).read_to_end(&mut head)?;
-            if are_cobra(&head) {
-                bytes += path.metadata()?.len() as usize;
-                if let Err(over) = whole.fits(4 * bytes) {
-                    return Ok(Some(Err(over)));
-                }
-                logs.push((path.display().to_string(), fs::read(&path)?));
-            } else if !head.is_empty() {
-                return Ok(None);
-            }
+        if !path.is_file() || path.extension().is_none_or(|extension| extension != "log") {
+            continue;
         }
+
+        let mut head = Vec::new();
+        fs::File::open(&path)?.take(10).read_to_end(&mut head)?;
+        if head.is_empty() {
+            continue;
+        }
+        if !are_cobra(&head) {
+            return Ok(None);
+        }
+
+        bytes += path.metadata()?.len() as usize;
+        if let Err(over) = whole.fits(4 * bytes) {
+            return Ok(Some(Err(over)));
+        }
+        logs.push((path.display().to_string(), fs::read(&path)?));
     }
+    if logs.is_empty() {
+        return Ok(None);
+    }
+
+    // The position of a log becomes the number of its client, and directories list files in any order.
     logs.sort_unstable();
-    let session = |(name, bytes): &(String, Vec<u8>)| {
-        let mut from = Bytes { all: bytes, at: 0 };
-        from.cobra_session().ok_or_else(|| from.broken(Origin::new(name), "the log of a Cobra client"))
-    };
-    let sessions: Result<Vec<_>, _> = logs.iter().map(session).collect();
-    Ok((!logs.is_empty()).then(|| sessions.map(|sessions| lines_of(&sessions))))
+    let sessions: Result<Vec<_>, _> = logs.iter().map(|(name, bytes)| cobra_log(bytes, Origin::new(name))).collect();
+    Ok(Some(sessions.map(|sessions| lines_of(&sessions))))
+}
+
+fn cobra_log(bytes: &[u8], origin: Origin<'_>) -> Result<Vec<Transaction>, ReadError> {
+    let mut from = Bytes { all: bytes, at: 0 };
+    from.cobra_session().ok_or_else(|| from.broken(origin, "the log of a Cobra client"))
 }
 
 fn lines_of(sessions: &[Vec<Transaction>]) -> Vec<u8> {

@@ -131,56 +131,54 @@ impl Rows {
 
     /// The meaning of a record, and the field with its time.
     fn kind(&self, fields: &Fields<'_, Field>, record: &Record<'_>) -> Result<(Kind, Field), Rejection> {
-        let has = |field| fields.get(field).is_some();
-        let words = || fields.all(Field::Event).map(|found| (found, self.renaming.of(&found.text)));
+        if fields.all(Field::Event).any(|found| self.renaming.of(&found.text) == "ignored") {
+            return Err(Rejection::Other);
+        }
+
+        let stated = self.stated_kind(fields);
+        if let Some(kind) = kind_of_lease(stated, fields) {
+            return Ok((kind, Field::Acquired));
+        }
+        kind_of_event(stated, fields).ok_or_else(|| self.rejection(stated, fields, record))
+    }
+
+    /// The kind that the event of a record names, or its status if it has no event.
+    fn stated_kind(&self, fields: &Fields<'_, Field>) -> Option<Kind> {
+        let kind_in = |found: &Found<'_, Field>| Kind::from_word(self.renaming.of(&found.text));
+        if fields.get(Field::Event).is_none() {
+            return fields.all(Field::Status).find_map(kind_in);
+        }
+
         // Any of several events may be a refusal, and any may be a known one.
-        let kinds = || words().filter_map(|(found, word)| Some((found.rank, Kind::from_word(word)?)));
-        let named = kinds().min_by_key(|(rank, kind)| (*kind != Kind::Refused, *rank)).map(|(_, kind)| kind);
-        let by_status =
-            || fields.all(Field::Status).filter_map(|found| Kind::from_word(self.renaming.of(&found.text))).next();
-        let is_specific = |field| fields.get(field).is_some_and(|found| found.rank <= 3);
-        let is_of_lock = has(Field::Token) || is_specific(Field::Holder) || is_specific(Field::Lock);
-        let problem = match (named.or_else(|| by_status().filter(|_| !has(Field::Event))), words().next()) {
-            _ if words().any(|(_, word)| word == "ignored") => return Err(Rejection::Other),
-            // Kubernetes keeps a lease that was given up, without a holder.
-            (None, _) if has(Field::Acquired) && has(Field::Renewed) && !has(Field::Holder) => {
-                return Ok((Kind::Vacated, Field::Acquired));
+        let kinds = fields.all(Field::Event).filter_map(|found| Some((found.rank, kind_in(found)?)));
+        kinds.min_by_key(|(rank, kind)| (*kind != Kind::Refused, *rank)).map(|(_, kind)| kind)
+    }
+
+    /// The reason why a record is neither a lease nor an event.
+    fn rejection(&self, stated: Option<Kind>, fields: &Fields<'_, Field>, record: &Record<'_>) -> Rejection {
+        let has = |field| fields.get(field).is_some();
+        let is_of_lock = is_of_lock(fields);
+
+        if is_of_lock || has(Field::Holder) {
+            if stated.is_some() {
+                return Rejection::Partial(Problem::new(0, "found an event without a time: expected `time`"));
             }
-            (None | Some(Kind::Acquired), _) if has(Field::Acquired) => return Ok((Kind::Acquired, Field::Acquired)),
-            // The word in a lease says what it was for, or how it ended.
-            (Some(kind), _) if has(Field::Acquired) && !has(Field::Time) && kind != Kind::Refused => {
-                return Ok((Kind::Acquired, Field::Acquired));
-            }
-            (Some(Kind::Released | Kind::Expired | Kind::Renewed), _)
-                if has(Field::Acquired) && has(Field::Released) =>
-            {
-                return Ok((Kind::Acquired, Field::Acquired));
-            }
-            (None, None) if has(Field::Renewed) => return Ok((Kind::Renewed, Field::Renewed)),
-            (Some(kind), _) if has(Field::Time) && (is_of_lock || has(Field::Holder) || kind != Kind::Refused) => {
-                return Ok((kind, Field::Time));
-            }
-            (None, None) if has(Field::Time) && has(Field::Token) && !ENDS.into_iter().any(has) => {
-                return Ok((Kind::Wrote, Field::Time));
-            }
-            (Some(_), _) if is_of_lock || has(Field::Holder) => {
-                Problem::new(0, "found an event without a time: expected `time`")
-            }
-            (None, Some((found, _))) if is_of_lock || has(Field::Holder) => {
+            if let Some(event) = fields.all(Field::Event).next() {
                 let expected = "an event, such as acquired, renewed, released or write. --rename translates other words; \
                                 WORD=ignored skips such lines";
-                found.wrong(expected)
+                return Rejection::Partial(event.wrong(expected));
             }
-            _ if !has(Field::Token) && !ENDS.into_iter().any(has) && self.is_message(record) => {
-                return Err(Rejection::Noise);
-            }
-            _ if is_of_lock || has(Field::Released) && has(Field::Holder) => Problem::new(
-                0,
-                "found neither an `event`, nor `acquired`, nor a `token` with its `time`: --rename translates names",
-            ),
-            _ => return Err(Rejection::Noise),
-        };
-        Err(Rejection::Partial(problem))
+        }
+
+        if !has(Field::Token) && !ENDS.into_iter().any(has) && self.is_message(record) {
+            return Rejection::Noise;
+        }
+        if is_of_lock || has(Field::Released) && has(Field::Holder) {
+            let problem =
+                "found neither an `event`, nor `acquired`, nor a `token` with its `time`: --rename translates names";
+            return Rejection::Partial(Problem::new(0, problem));
+        }
+        Rejection::Noise
     }
 
     /// True for a message of a logger that mentions no event.
@@ -286,6 +284,43 @@ impl Rows {
         let lengths = self.expiry.iter().flat_map(|name| ["ttl_s", "ttl_ms"].map(|new| [(name, new)]));
         lengths.fold(problem.into(), Problem::or_rename)
     }
+}
+
+/// The meaning of a record whose time is that of the field `acquired`.
+fn kind_of_lease(stated: Option<Kind>, fields: &Fields<'_, Field>) -> Option<Kind> {
+    let has = |field| fields.get(field).is_some();
+    if !has(Field::Acquired) {
+        return None;
+    }
+
+    match stated {
+        // Kubernetes keeps a lease that was given up, without a holder.
+        None if has(Field::Renewed) && !has(Field::Holder) => Some(Kind::Vacated),
+        None | Some(Kind::Acquired) => Some(Kind::Acquired),
+        // The word in a lease says what it was for, or how it ended.
+        Some(kind) if !has(Field::Time) && kind != Kind::Refused => Some(Kind::Acquired),
+        Some(Kind::Released | Kind::Expired | Kind::Renewed) if has(Field::Released) => Some(Kind::Acquired),
+        Some(_) => None,
+    }
+}
+
+/// The meaning of any other record, and the field with its time.
+fn kind_of_event(stated: Option<Kind>, fields: &Fields<'_, Field>) -> Option<(Kind, Field)> {
+    let has = |field| fields.get(field).is_some();
+    match stated {
+        Some(Kind::Refused) if !is_of_lock(fields) && !has(Field::Holder) => None,
+        Some(kind) => has(Field::Time).then_some((kind, Field::Time)),
+        None if has(Field::Event) => None,
+        None if has(Field::Renewed) => Some((Kind::Renewed, Field::Renewed)),
+        None if has(Field::Time) && has(Field::Token) && !ENDS.into_iter().any(has) => Some((Kind::Wrote, Field::Time)),
+        None => None,
+    }
+}
+
+/// True if a record has a token, or a holder or a lock under one of their first names.
+fn is_of_lock(fields: &Fields<'_, Field>) -> bool {
+    let is_specific = |field| fields.get(field).is_some_and(|found| found.rank <= 3);
+    fields.get(Field::Token).is_some() || is_specific(Field::Holder) || is_specific(Field::Lock)
 }
 
 /// Without an event, a `term` or a `leader` is more likely the view of a node than an access of the resource.

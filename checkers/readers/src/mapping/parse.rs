@@ -142,26 +142,33 @@ impl Mapping {
 
     /// Refuses a setting that can have no effect, which is most likely misspelt.
     fn refuse_idle(&self, setting: &Entry<'_>) -> Parsed<()> {
-        let is_write = |name: &str| StoreFunction::named(self.function(name)).is_some_and(|one| !one.is_read());
-        let is_time = |path: &String| {
-            let mut takes = self.all_rules().flat_map(|rule| &rule.take);
-            takes.any(|take| take.slot.is_time() && take.paths.contains(path))
+        let idle = match &*setting.key {
+            "units" => setting.leaves()?.into_iter().find(|unit| !self.takes_as_time(&unit.key)),
+            "defaults" => setting.entries()?.into_iter().find(|default| !self.is_write(&default.key)),
+            "results" => setting.entries()?.into_iter().find(|result| !self.may_have_result(result)),
+            _ => None,
         };
+        let Some(idle) = idle else { return Ok(()) };
 
-        let (idle, expected) = match &*setting.key {
-            "units" => (setting.leaves()?.into_iter().find(|one| !is_time(&one.key)), "a path that is taken as a time"),
-            "defaults" => (setting.entries()?.into_iter().find(|one| !is_write(&one.key)), WRITES),
-            "results" => {
-                let is_dismissed = |one: &Entry<'_>| {
-                    one.value.as_str() == Some("ignored") && StoreFunction::named(self.function(&one.key)).is_none()
-                };
-                (setting.entries()?.into_iter().find(|one| !is_write(&one.key) && !is_dismissed(one)), WRITES)
-            }
-            _ => return Ok(()),
-        };
-        idle.map_or(Ok(()), |one| {
-            Err(one.error(format!("found `{}` in `{}`: expected {expected}", one.key, setting.key)))
-        })
+        let expected = if setting.key == "units" { "a path that is taken as a time" } else { WRITES };
+        Err(idle.error(format!("found `{}` in `{}`: expected {expected}", idle.key, setting.key)))
+    }
+
+    fn takes_as_time(&self, path: &String) -> bool {
+        let mut takes = self.all_rules().flat_map(|rule| &rule.take);
+        takes.any(|take| take.slot.is_time() && take.paths.contains(path))
+    }
+
+    fn is_write(&self, name: &str) -> bool {
+        StoreFunction::named(self.function(name)).is_some_and(|function| !function.is_read())
+    }
+
+    /// The result of a write may have any meaning. For a function that stores lack, it can only be ignored.
+    fn may_have_result(&self, result: &Entry<'_>) -> bool {
+        match StoreFunction::named(self.function(&result.key)) {
+            Some(function) => !function.is_read(),
+            None => result.value.as_str() == Some("ignored"),
+        }
     }
 
     /// Adds what the format defines, for the slots that the user has left free.

@@ -120,13 +120,7 @@ impl Catalogue {
             function.is_some_and(|word| StoreFunction::named(renaming.function(&word).unwrap_or(&word)).is_some());
 
         self.open(tree, leaves, renaming, &|field, inner| {
-            let is_part =
-                |(name, _): &Inner<'_>| matches!(Column::named(renaming.of(name)), Some(Column::Key | Column::Value));
-            let is_request = || !has_function || inner.is_empty() || inner.iter().any(is_part);
-            let is_renamed_inside = || {
-                renaming.reaches_into(&field.path) || inner.iter().any(|(name, _)| renaming.new_name(name).is_some())
-            };
-
+            let is_request = || !has_function || inner.is_empty() || has_key_or_value(inner, renaming);
             match field.role {
                 Role::Of(Column::Function) => Some(Place::Request),
                 Role::Arguments if is_of_store || is_request() => Some(Place::Request),
@@ -134,8 +128,8 @@ impl Catalogue {
                     Some(Place::Request)
                 }
                 Role::Times => Some(field.place),
-                Role::None if is_renamed_inside() => Some(field.place),
-                Role::Ignored | Role::Remark if renaming.reaches_into(&field.path) => Some(field.place),
+                Role::None | Role::Ignored | Role::Remark if renaming.reaches_into(&field.path) => Some(field.place),
+                Role::None if inner.iter().any(|(name, _)| renaming.new_name(name).is_some()) => Some(field.place),
                 _ => None,
             }
         });
@@ -197,33 +191,15 @@ impl Catalogue {
         renaming: &Renaming,
     ) {
         let has_value = self.filled(tree, leaves, Role::Of(Column::Value)).is_some() && self.has_operations;
-        self.open(tree, leaves, renaming, &|field, inner| {
-            let roles = || {
-                inner
-                    .iter()
-                    .map(|(name, _)| Role::new(renaming.nested(&field.path, name).unwrap_or(name), Place::Reply))
-            };
-            let has_result_inside = || roles().any(|role| role == Role::Of(Column::Result));
-            let is_reply = || match StoreFunction::named(function) {
-                Some(StoreFunction::Scan | StoreFunction::GetMany) => {
-                    has_result_inside()
-                        || roles().any(|role| matches!(role, Role::Of(Column::Error) | Role::Unknown))
-                        || inner.iter().any(|(_, cell)| cell.is_list())
-                }
-                _ if has_request || !has_result(function) || renaming.reaches_into(&field.path) => true,
-                _ if roles().any(|role| role == Role::None) => false,
-                // Rust's `Result`.
-                _ if matches!(inner, [("Err", _)]) => true,
-                _ => has_value || has_result_inside(),
-            };
+        let call = Call { function, has_request, has_value };
 
-            match (field.role, field.place) {
-                (Role::Of(Column::Result), Place::Top) => is_reply().then_some(Place::Reply),
-                (Role::None | Role::Ignored, Place::Reply) => {
-                    renaming.reaches_into(&field.path).then_some(Place::Reply)
-                }
-                _ => None,
-            }
+        self.open(tree, leaves, renaming, &|field, inner| {
+            let is_reply = match (field.role, field.place) {
+                (Role::Of(Column::Result), Place::Top) => call.is_reply(field, inner, renaming),
+                (Role::None | Role::Ignored, Place::Reply) => renaming.reaches_into(&field.path),
+                _ => false,
+            };
+            is_reply.then_some(Place::Reply)
         });
     }
 
@@ -336,6 +312,40 @@ impl Catalogue {
         };
         field
     }
+}
+
+/// The facts about a record that tell a reply from a document.
+struct Call<'a> {
+    function: &'a str,
+    has_request: bool,
+    /// True for a whole operation that has a value beside its result.
+    has_value: bool,
+}
+
+impl Call<'_> {
+    /// True if the object in `result` is a reply, whose fields have roles of their own.
+    fn is_reply(&self, result: &Field, inner: &[Inner<'_>], renaming: &Renaming) -> bool {
+        let names = inner.iter().map(|(name, _)| renaming.nested(&result.path, name).unwrap_or(name));
+        let mut roles = names.map(|name| Role::new(name, Place::Reply));
+
+        if matches!(StoreFunction::named(self.function), Some(StoreFunction::Scan | StoreFunction::GetMany)) {
+            return roles.any(|role| matches!(role, Role::Of(Column::Result | Column::Error) | Role::Unknown))
+                || inner.iter().any(|(_, cell)| cell.is_list());
+        }
+        if self.has_request || !has_result(self.function) || renaming.reaches_into(&result.path) {
+            return true;
+        }
+        if roles.clone().any(|role| role == Role::None) {
+            return false;
+        }
+
+        // `Err` is from Rust's `Result`.
+        matches!(inner, [("Err", _)]) || self.has_value || roles.any(|role| role == Role::Of(Column::Result))
+    }
+}
+
+fn has_key_or_value(inner: &[Inner<'_>], renaming: &Renaming) -> bool {
+    inner.iter().any(|(name, _)| matches!(Column::named(renaming.of(name)), Some(Column::Key | Column::Value)))
 }
 
 /// The name and the content of a field of an object.

@@ -166,31 +166,58 @@ impl Ending<'_> {
 
 /// A test for the errors that mean the same as this one, whatever keys and numbers they name.
 pub(super) fn test_of_error(error: &str, function: &str, renaming: &Renaming) -> Test {
-    const MAX_WORDS: usize = 6;
-    let meaning = |text: &str| {
-        let is_renamed = renaming.error(text).is_some();
-        (is_error(text), cause(text, function, renaming), is_renamed, is_no_answer(text), may_miss_more(text))
-    };
-    let has_digit = |text: &str| text.contains(|char: char| char.is_ascii_digit());
+    let whole = ErrorMeaning::new(error, function, renaming);
+    let means_the_same =
+        |part: &str| part.len() > 2 && part != error && ErrorMeaning::new(part, function, renaming) == whole;
 
-    let whole = meaning(error);
-    let is_understood = whole.0 && (whole.1.is_some() || whole.3);
-    let words: Vec<&str> = error.split_inclusive([' ', ':', '"']).take(200).collect();
-    let mut phrases = (1..=MAX_WORDS).flat_map(|count| words.windows(count).map(<[&str]>::concat));
-    let says_the_same = |phrase: &String| {
-        let phrase = phrase.trim_matches([' ', ':', '"']);
-        phrase.len() > 2 && phrase != error && !has_digit(phrase) && meaning(phrase) == whole
-    };
-    if is_understood && let Some(phrase) = phrases.find(says_the_same) {
-        return Test::Contains(phrase.trim_matches([' ', ':', '"']).to_owned());
+    let is_understood = whole.is_error && (whole.cause.is_some() || whole.is_no_answer);
+    if is_understood && let Some(phrase) = shortest_phrase(error, means_the_same) {
+        return Test::Contains(phrase);
     }
 
-    let prefix = &error[..error.find(|char: char| char.is_ascii_digit()).unwrap_or(error.len())];
-    let mut prefixes = [prefix, telling_part(error), error.split(' ').next().unwrap_or(error)].into_iter();
-    match prefixes.find(|prefix| prefix.len() > 2 && *prefix != error && meaning(prefix) == whole) {
+    let before_digits = error.split(|char: char| char.is_ascii_digit()).next().unwrap_or(error);
+    let first_word = error.split(' ').next().unwrap_or(error);
+    match [before_digits, telling_part(error), first_word].into_iter().find(|prefix| means_the_same(prefix)) {
         Some(prefix) => Test::Prefix(prefix.to_owned()),
         None => Test::is(error),
     }
+}
+
+/// The properties that a part of an error must share with the whole, in order to stand for it.
+#[derive(PartialEq)]
+struct ErrorMeaning {
+    is_error: bool,
+    cause: Option<Answer>,
+    is_renamed: bool,
+    is_no_answer: bool,
+    may_miss_more: bool,
+}
+
+impl ErrorMeaning {
+    fn new(text: &str, function: &str, renaming: &Renaming) -> ErrorMeaning {
+        ErrorMeaning {
+            is_error: is_error(text),
+            cause: cause(text, function, renaming),
+            is_renamed: renaming.error(text).is_some(),
+            is_no_answer: is_no_answer(text),
+            may_miss_more: may_miss_more(text),
+        }
+    }
+}
+
+/// The first phrase with the fewest words that has no digit and fits.
+fn shortest_phrase(error: &str, fits: impl Fn(&str) -> bool) -> Option<String> {
+    const MAX_WORDS: usize = 6;
+    const SEPARATORS: [char; 3] = [' ', ':', '"'];
+
+    let words: Vec<&str> = error.split_inclusive(SEPARATORS).take(200).collect();
+    for phrase in (1..=MAX_WORDS).flat_map(|count| words.windows(count).map(<[&str]>::concat)) {
+        let phrase = phrase.trim_matches(SEPARATORS);
+        if !phrase.contains(|char: char| char.is_ascii_digit()) && fits(phrase) {
+            return Some(phrase.to_owned());
+        }
+    }
+    None
 }
 
 fn cause(error: &str, function: &str, renaming: &Renaming) -> Option<Answer> {

@@ -106,34 +106,55 @@ impl Proposer {
 
     fn named_function(&mut self, tree: &Tree<'_>, leaves: &mut [Leaf]) -> Result<Function, Problem> {
         let cell = |leaf: &Leaf| &tree[leaf.node].cell;
-        let named = self.catalogue.filled(tree, leaves, Role::Of(Column::Function));
-        let named =
-            named.filter(|leaf| !cell(leaf).is_nested() || !self.has_operations && cell(leaf).fields().is_none());
-        let steps = leaves.iter().find(|leaf| leaf.role == Role::Steps && cell(leaf).text().starts_with('['));
-        let elsewhere = || match self.has_operations {
-            true => {
-                let input = leaves.iter().find(|leaf| self.catalogue.is_input(leaf) && cell(leaf).is_quoted());
-                input.or_else(|| only_function_among(tree, leaves))
-            }
-            false => leaves.iter().find(|leaf| leaf.role == Role::Of(Column::Type) && is_function(&cell(leaf).text())),
-        };
+        if let Some(&leaf) = self.catalogue.filled(tree, leaves, Role::Of(Column::Function))
+            && (!cell(&leaf).is_nested() || !self.has_operations && cell(&leaf).fields().is_none())
+        {
+            return self.function_in(leaf, tree, leaves);
+        }
 
-        let Leaf { field, node, .. } = match (named, steps) {
-            (Some(leaf), _) => *leaf,
-            (None, Some(steps)) if self.has_operations => return self.function(Naming::Field(steps.field), "txn"),
-            (None, _) if let Some(leaf) = elsewhere() => *leaf,
-            (None, _) if self.has_operations => return Err(self.without_function(tree, leaves)),
-            (None, _) => {
-                let value = self.catalogue.filled(tree, leaves, Role::Of(Column::Value));
-                let steps = value.filter(|leaf| cell(leaf).value().is_ok_and(|value| are_steps(&value)));
-                let missing = || "found no f: expected an event with process, type and f".to_owned();
-                return self.function(Naming::Field(steps.ok_or_else(missing)?.field), "txn");
-            }
-        };
-        leaves.iter_mut().filter(|leaf| leaf.node == node).for_each(|leaf| leaf.role = Role::Naming);
+        if self.has_operations {
+            self.function_of_operation(tree, leaves)
+        } else {
+            self.function_of_event(tree, leaves)
+        }
+    }
 
-        let word = tree[node].cell.text();
-        let naming = Naming::Word { field, word: &*word };
+    /// For an operation whose field for the function is missing or unusable.
+    fn function_of_operation(&mut self, tree: &Tree<'_>, leaves: &mut [Leaf]) -> Result<Function, Problem> {
+        let cell = |leaf: &Leaf| &tree[leaf.node].cell;
+        if let Some(steps) = leaves.iter().find(|leaf| leaf.role == Role::Steps && cell(leaf).text().starts_with('[')) {
+            return self.function(Naming::Field(steps.field), "txn");
+        }
+
+        let input = leaves.iter().find(|leaf| self.catalogue.is_input(leaf) && cell(leaf).is_quoted());
+        match input.or_else(|| only_function_among(tree, leaves)) {
+            Some(&leaf) => self.function_in(leaf, tree, leaves),
+            None => Err(self.without_function(tree, leaves)),
+        }
+    }
+
+    /// For an event whose field for the function is missing or unusable.
+    fn function_of_event(&mut self, tree: &Tree<'_>, leaves: &mut [Leaf]) -> Result<Function, Problem> {
+        let cell = |leaf: &Leaf| &tree[leaf.node].cell;
+        let typed = leaves.iter().find(|leaf| leaf.role == Role::Of(Column::Type) && is_function(&cell(leaf).text()));
+        if let Some(&leaf) = typed {
+            return self.function_in(leaf, tree, leaves);
+        }
+
+        match self.catalogue.filled(tree, leaves, Role::Of(Column::Value)) {
+            Some(leaf) if cell(leaf).value().is_ok_and(|value| are_steps(&value)) => {
+                self.function(Naming::Field(leaf.field), "txn")
+            }
+            _ => Err(Problem::new(0, "found no f: expected an event with process, type and f")),
+        }
+    }
+
+    /// The function that the word in this leaf names. The leaf loses any other role.
+    fn function_in(&mut self, named: Leaf, tree: &Tree<'_>, leaves: &mut [Leaf]) -> Result<Function, Problem> {
+        leaves.iter_mut().filter(|leaf| leaf.node == named.node).for_each(|leaf| leaf.role = Role::Naming);
+
+        let word = tree[named.node].cell.text();
+        let naming = Naming::Word { field: named.field, word: &*word };
         if let Some(known) = self.functions.iter_mut().find(|known| known.naming.is(&naming)) {
             return Ok(std::mem::take(known));
         }

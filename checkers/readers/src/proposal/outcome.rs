@@ -42,6 +42,19 @@ pub(super) enum Stated {
     End,
 }
 
+impl Stated {
+    fn from_cell(cell: &Cell<'_>, renaming: &Renaming) -> Option<Stated> {
+        let word = cell.text();
+        let word = renaming.of(&word);
+        let named = event_type::spelled(word).or_else(|| event_type::of_phase(word))?;
+        Some(if event_type::is_end(word) { Stated::End } else { Stated::Type(named) })
+    }
+
+    fn is_failure(self) -> bool {
+        matches!(self, Stated::Type(EventType::Fail | EventType::Info))
+    }
+}
+
 /// One way in which the records of a function state an outcome.
 #[derive(Clone)]
 pub(super) struct Statement {
@@ -82,33 +95,36 @@ pub(super) struct Evidence<'a, 'r> {
 impl Proposer {
     /// Finds the type of an event. Loggers have fields such as `event` and `type` too, which lose their role.
     pub(super) fn event_type(&self, tree: &Tree<'_>, leaves: &mut [Leaf]) -> Result<Stated, Problem> {
-        let field = |leaf: &Leaf| &self.catalogue.fields[leaf.field];
-        let stated = |leaf: &Leaf| {
-            let word = tree[leaf.node].cell.text();
-            let word = self.renaming.of(&word);
-            let named = event_type::spelled(word).or_else(|| event_type::of_phase(word))?;
-            Some(if event_type::is_end(word) { Stated::End } else { Stated::Type(named) })
-        };
-
         // In a table, a column `phase` may stand beside a column `status` with the type.
         let is_bare = leaves.iter().any(|leaf| tree[leaf.node].cell.is_bare());
-        let types = || leaves.iter().filter(|leaf| leaf.role == TYPE && (is_bare || !field(leaf).names_outcome()));
-        let named = || types().filter_map(|leaf| Some((leaf, stated(leaf)?)));
-        let Some((_, first)) = named().min_by_key(|(leaf, _)| (field(leaf).names_outcome(), field(leaf).rank)) else {
-            let unknown =
-                types().map(|leaf| (&field(leaf).path, tree[leaf.node].cell.text())).find(|one| !one.1.is_empty());
-            return Err(Problem::from(match unknown {
-                Some((path, word)) => format!(
-                    "found `{word:.60}` in `{path}`: expected a type: invoke, ok, fail or info, to which --rename translates"
-                ),
-                None => "found no type: expected an event with process, type and f".to_owned(),
-            }));
+        let types = leaves
+            .iter()
+            .filter(|leaf| leaf.role == TYPE)
+            .map(|leaf| (&self.catalogue.fields[leaf.field], &tree[leaf.node].cell))
+            .filter(|(field, _)| is_bare || !field.names_outcome());
+
+        let named = types.clone().filter_map(|(field, cell)| Some((field, Stated::from_cell(cell, &self.renaming)?)));
+        let Some((_, first)) = named.clone().min_by_key(|(field, _)| (field.names_outcome(), field.rank)) else {
+            return Err(without_type(types));
         };
 
-        let is_failure = |one: &Stated| matches!(one, Stated::Type(EventType::Fail | EventType::Info));
         let may_fail = first == Stated::End || is_bare && first == Stated::Type(EventType::Ok);
-        Ok(if may_fail { named().map(|(_, other)| other).find(is_failure).unwrap_or(first) } else { first })
+        if may_fail && let Some(failure) = named.map(|(_, other)| other).find(|other| other.is_failure()) {
+            return Ok(failure);
+        }
+        Ok(first)
     }
+}
+
+/// The problem of an event in which none of these fields names a type.
+fn without_type<'a, 'r: 'a>(types: impl Iterator<Item = (&'a Field, &'a Cell<'r>)>) -> Problem {
+    let unknown = types.map(|(field, cell)| (&field.path, cell.text())).find(|(_, word)| !word.is_empty());
+    Problem::from(match unknown {
+        Some((path, word)) => format!(
+            "found `{word:.60}` in `{path}`: expected a type: invoke, ok, fail or info, to which --rename translates"
+        ),
+        None => "found no type: expected an event with process, type and f".to_owned(),
+    })
 }
 
 impl<'a, 'r> Evidence<'a, 'r> {

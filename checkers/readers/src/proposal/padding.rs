@@ -33,6 +33,26 @@ enum Zero {
     ListedPadding,
 }
 
+/// A [`Zero`] for one use of a field.
+struct Ruling {
+    /// The position of the function.
+    function: usize,
+    role: Role,
+    /// The function and the path: `put:Found`.
+    subject: String,
+    zero: Zero,
+    question: Option<OpenQuestion>,
+}
+
+/// The decisions that affect how records are decoded.
+#[derive(PartialEq)]
+struct Decisions {
+    padding_by_function: Vec<Vec<usize>>,
+    omissible_flag_by_function: Vec<Option<usize>>,
+    /// The rules for an expected value depend on whether all functions have its field.
+    shared_expectations: usize,
+}
+
 impl Proposer {
     /// Decides what needs several records, from those so far. They are read again afterwards. `is_complete` is true if no
     /// others follow. Returns the contents of their unused fields, and the questions that the decisions raise.
@@ -61,27 +81,19 @@ impl Proposer {
 
     /// Settles again after further records. Returns `None` if that may change how the earlier ones are decoded.
     pub(crate) fn confirm(&mut self) -> Option<Survey> {
-        let decisions = |proposer: &Proposer| -> Vec<_> {
-            let of_function = |function: &Function| {
-                let padded = function.uses.iter().filter(|one| one.treatment == Treatment::Padding);
-                (Vec::from_iter(padded.map(|one| one.field)), function.omissible_flag)
-            };
-            proposer.functions.iter().map(of_function).collect()
-        };
-        // The rules for an expected value depend on whether all functions have its field.
-        let shared = |proposer: &Proposer| {
-            proposer
-                .catalogue
-                .fields
-                .iter()
-                .filter(|field| field.is_shared && field.role == Role::Detail(IF_VALUE))
-                .count()
-        };
-
-        let before = (decisions(self), shared(self));
+        let before = self.decisions();
         self.catalogue.fields.iter_mut().for_each(|field| field.is_shared = false);
         let survey = self.decide(true);
-        (before == (decisions(self), shared(self)) && !self.has_dismissed_counter).then_some(survey)
+        (before == self.decisions() && !self.has_dismissed_counter).then_some(survey)
+    }
+
+    fn decisions(&self) -> Decisions {
+        let expectations = self.catalogue.fields.iter().filter(|field| field.role == Role::Detail(IF_VALUE));
+        Decisions {
+            padding_by_function: self.functions.iter().map(padded_fields).collect(),
+            omissible_flag_by_function: self.functions.iter().map(|function| function.omissible_flag).collect(),
+            shared_expectations: expectations.filter(|field| field.is_shared).count(),
+        }
     }
 
     fn uses_of(&self, field: usize) -> impl Iterator<Item = (&Function, &Use)> + Clone {
@@ -124,52 +136,65 @@ impl Proposer {
     }
 
     fn settle_padding(&mut self, field: usize) {
-        let operations = || self.functions.iter().filter(|function| !function.is_fault);
-        let has_field = |function: &Function| {
-            let is_in_all =
-                |one: &Use| self.has_operations || one.is_in_invocations || one.successes == function.successes;
-            function.uses.iter().any(|one| one.field == field && is_in_all(one))
-        };
-        if operations().count() < 2 || !operations().all(has_field) {
+        let mut functions = self.functions.iter().filter(|function| !function.is_fault);
+        if functions.clone().count() < 2 || !functions.all(|function| self.always_has(function, field)) {
             return;
         }
 
+        let rulings = self.rulings(field);
+        self.catalogue.fields[field].is_shared = true;
+        for ruling in rulings {
+            self.apply_ruling(field, ruling);
+        }
+    }
+
+    fn always_has(&self, function: &Function, field: usize) -> bool {
+        let mut uses = function.uses.iter().filter(|one| one.field == field);
+        uses.any(|one| self.has_operations || one.is_in_invocations || one.successes == function.successes)
+    }
+
+    /// Decides on each use in which a shared field is always zero, unless the user has named its meaning.
+    fn rulings(&self, field: usize) -> Vec<Ruling> {
         let shared = self.shared(field);
+        let path = &self.catalogue.fields[field].path;
         let is_left_empty = self.uses_of(field).any(|(_, one)| one.first.is_none());
-        let mut decisions = Vec::new();
+
+        let mut rulings = Vec::new();
         for (function, one) in self.uses_of(field).filter(|(_, one)| !one.is_ever_set) {
-            let path = &self.catalogue.fields[field].path;
-            let is_named = |path: &str| self.renaming.within(&function.name, path).is_some();
+            let is_named = self.renaming.within(&function.name, path).is_some()
+                || one.role == RESULT && self.renaming.within(&function.name, "result").is_some();
             // Where other functions leave the field empty, a zero is an answer.
             let is_answer = is_left_empty
                 && one.first.is_some()
                 && (one.role == Role::Detail(EXISTED)
                     || one.role == RESULT && function.of_store == Some(StoreFunction::Delete));
-
-            if !(is_named(path) || one.role == RESULT && is_named("result") || is_answer) {
-                let subject = format!("{}:{path}", function.name);
-                decisions.push((function.position, one.role, shared.decide(function, one, &subject), subject));
+            if is_named || is_answer {
+                continue;
             }
+
+            let subject = format!("{}:{path}", function.name);
+            let (zero, question) = shared.decide(function, one, &subject);
+            rulings.push(Ruling { function: function.position, role: one.role, subject, zero, question });
+        }
+        rulings
+    }
+
+    fn apply_ruling(&mut self, field: usize, Ruling { function, role, subject, zero, question }: Ruling) {
+        if let Some(mut question) = question {
+            // The events of a call share no struct, so a judged zero in one is seldom padding.
+            if !self.has_operations && matches!(zero, Zero::Judged) && matches!(role, Role::Detail(_)) {
+                question.for_invalid = question.for_invalid.min(Stake::Noted);
+            }
+            self.survey.ask(0, question);
         }
 
-        self.catalogue.fields[field].is_shared = true;
-        for (position, role, (zero, question), subject) in decisions {
-            if let Some(mut question) = question {
-                // The events of a call share no struct, so a judged zero in one is seldom padding.
-                if !self.has_operations && matches!(zero, Zero::Judged) && matches!(role, Role::Detail(_)) {
-                    question.for_invalid = question.for_invalid.min(Stake::Noted);
-                }
-                self.survey.ask(0, question);
-            }
-            if matches!(zero, Zero::ListedPadding) {
-                self.survey.list(&subject, 0);
-            }
-            if !matches!(zero, Zero::Judged) {
-                let uses = self.functions[position].uses.iter_mut();
-                uses.filter(|one| one.field == field && one.role == role)
-                    .for_each(|one| one.treatment = Treatment::Padding);
-            }
+        match zero {
+            Zero::Judged => return,
+            Zero::ListedPadding => self.survey.list(&subject, 0),
+            Zero::Padding => {}
         }
+        let uses = self.functions[function].uses.iter_mut().filter(|one| one.field == field && one.role == role);
+        uses.for_each(|one| one.treatment = Treatment::Padding);
     }
 
     fn shared(&self, field: usize) -> Shared {
@@ -208,6 +233,10 @@ impl Proposer {
             unset.for_each(|one| one.treatment = Treatment::Padding);
         }
     }
+}
+
+fn padded_fields(function: &Function) -> Vec<usize> {
+    function.uses.iter().filter(|one| one.treatment == Treatment::Padding).map(|one| one.field).collect()
 }
 
 /// A field that the records of all functions have.

@@ -26,36 +26,34 @@ impl Proposer {
     /// Loggers have fields such as `thread` and `event` too. So it takes two fields, of which one is about an operation or
     /// has Jepsen's name.
     fn of_event(&self, problem: Problem, tree: &Tree<'_>, leaves: &mut [Leaf]) -> Rejection {
-        let text = |leaf: &Leaf| tree[leaf.node].cell.text();
-        let is_of_logger =
-            |role| matches!(role, Role::Of(Column::Index | Column::Time | Column::Error) | Role::Slot(Slot::Node));
-        let is_known = |leaf: &&Leaf| {
-            matches!(leaf.role, Role::Of(_) | Role::Slot(_) | Role::Arguments)
-                && !is_of_logger(leaf.role)
-                && !text(leaf).is_empty()
-        };
-        let is_telling = |leaf: &Leaf| {
-            let field = &self.catalogue.fields[leaf.field];
-            let has_own_name = field.rank == 0 || field.has_usual_name();
-            match leaf.role {
-                Role::Of(Column::Function) => has_own_name || is_function(&text(leaf)),
-                Role::Of(Column::Process) => has_own_name,
-                Role::Of(Column::Type) => event_type::spelled(&text(leaf)).is_some_and(|one| one != EventType::Info),
-                role => matches!(role, Role::Of(Column::Key | Column::Value)),
-            }
-        };
-
-        let known = leaves.iter().filter(is_known).count();
-        let is_part = leaves.iter().filter(is_known).any(is_telling) && (known >= 2 || known == leaves.len());
         let has_function = self.catalogue.filled(tree, leaves, Role::Of(Column::Function)).is_some();
         if has_function && self.event_type(tree, leaves).is_ok() {
-            Rejection::Wrong(problem)
-        } else if is_part {
-            Rejection::Partial(problem)
-        } else {
-            Rejection::Noise
+            return Rejection::Wrong(problem);
+        }
+
+        let mut known = leaves.iter().filter(|leaf| is_of_events(leaf.role) && !tree[leaf.node].cell.text().is_empty());
+        let count = known.clone().count();
+        let is_part = known.any(|leaf| self.is_telling(tree, leaf)) && (count >= 2 || count == leaves.len());
+        if is_part { Rejection::Partial(problem) } else { Rejection::Noise }
+    }
+
+    /// True for a field that is about an operation, or has Jepsen's name.
+    fn is_telling(&self, tree: &Tree<'_>, leaf: &Leaf) -> bool {
+        let cell = &tree[leaf.node].cell;
+        let field = &self.catalogue.fields[leaf.field];
+        let has_own_name = field.rank == 0 || field.has_usual_name();
+        match leaf.role {
+            Role::Of(Column::Function) => has_own_name || is_function(&cell.text()),
+            Role::Of(Column::Process) => has_own_name,
+            Role::Of(Column::Type) => event_type::spelled(&cell.text()).is_some_and(|one| one != EventType::Info),
+            role => matches!(role, Role::Of(Column::Key | Column::Value)),
         }
     }
+}
+
+fn is_of_events(role: Role) -> bool {
+    let is_of_loggers = matches!(role, Role::Of(Column::Index | Column::Time | Column::Error) | Role::Slot(Slot::Node));
+    matches!(role, Role::Of(_) | Role::Slot(_) | Role::Arguments) && !is_of_loggers
 }
 
 /// A record with a function and a time is an operation, even a wrong one. With two other fields, it may be one.

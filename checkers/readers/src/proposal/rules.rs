@@ -78,13 +78,10 @@ impl Proposer {
 
         mapping.rules.clear();
         for owned in &outcomes {
-            let is_contested = |other: &Owned<'_>| other.rule.when == owned.rule.when && other.rule != owned.rule;
-            let tests_outcome =
-                |(path, _): &(String, Test)| self.has_only(path, |role| role.is_status() || role == ERROR);
-            let only_states_outcome = !owned.rule.when.is_empty() && owned.rule.when.iter().all(tests_outcome);
-            let is_of_all = only_states_outcome && owned.rule.ignore.is_empty() && !outcomes.iter().any(is_contested);
-            let rule = owned.rule.clone();
-            let rule = if is_of_all { rule } else { self.recognising(Owned { rule, ..*owned }) };
+            let mut rule = owned.rule.clone();
+            if !self.suits_all_functions(&rule, &outcomes) {
+                rule = self.recognising(Owned { rule, ..*owned });
+            }
             if !mapping.rules.contains(&rule) {
                 mapping.rules.push(rule);
             }
@@ -99,6 +96,14 @@ impl Proposer {
         mapping.indexed()
     }
 
+    /// True if a rule only translates an outcome, and no function translates the same contents in another way.
+    fn suits_all_functions(&self, rule: &Rule, outcomes: &[Owned<'_>]) -> bool {
+        !rule.when.is_empty()
+            && rule.when.iter().all(|(path, _)| self.has_only(path, |role| role.is_status() || role == ERROR))
+            && rule.ignore.is_empty()
+            && !outcomes.iter().any(|other| other.rule.when == rule.when && other.rule != *rule)
+    }
+
     /// True if a field has a role that passes this test wherever it has any.
     fn has_only(&self, path: &str, is_wanted: fn(Role) -> bool) -> bool {
         let uses = self.functions.iter().flat_map(|function| &function.uses);
@@ -107,32 +112,29 @@ impl Proposer {
 
     /// Moves the entries that the last rule of every function has to the common rule.
     fn hoist(&self, rules: &mut [Rule], common: &mut Rule) {
-        let has_function =
-            |rule: &Rule| rule.take.iter().any(|take| take.slot == Slot::Function) || !rule.set.is_empty();
-        let is_main =
-            |rule: &Rule| self.functions.iter().any(|its| rule.when == self.tests_of(its)) && has_function(rule);
-        let main: Vec<Rule> = rules.iter().filter(|rule| is_main(rule)).cloned().collect();
-        let is_used = |path: &String| {
-            let mut paths = rules.iter().flat_map(|rule| rule.take.iter().flat_map(|take| &take.paths));
-            paths.any(|other| other == path)
-        };
-        let is_rivalled = |take: &Take| {
-            let others = rules.iter().filter(|rule| !is_main(rule)).flat_map(|rule| &rule.take);
-            others.into_iter().any(|other| other.slot == take.slot)
-        };
+        let (main, others): (Vec<&Rule>, Vec<&Rule>) = rules.iter().partition(|rule| self.is_main(rule));
 
-        let is_of_all = |take: &&Take| main.iter().all(|rule| rule.take.contains(take)) && !is_rivalled(take);
-        common.take = main.first().into_iter().flat_map(|rule| &rule.take).filter(is_of_all).cloned().collect();
-        for path in main.iter().flat_map(|rule| &rule.ignore).filter(|path| !is_used(path)) {
-            if !common.ignore.contains(path) {
+        let takes = main.first().into_iter().flat_map(|rule| &rule.take);
+        let shared = takes.filter(|take| main.iter().all(|rule| rule.take.contains(take)));
+        common.take = shared.filter(|take| !others.iter().any(|rule| fills(rule, take.slot))).cloned().collect();
+
+        for path in main.iter().flat_map(|rule| &rule.ignore) {
+            let is_taken = rules.iter().flat_map(|rule| &rule.take).any(|take| take.paths.contains(path));
+            if !is_taken && !common.ignore.contains(path) {
                 common.ignore.push(path.clone());
             }
         }
 
-        for rule in rules.iter_mut().filter(|rule| is_main(rule)) {
+        for rule in rules.iter_mut().filter(|rule| self.is_main(rule)) {
             rule.take.retain(|take| !common.take.contains(take));
             rule.ignore.retain(|path| !common.ignore.contains(path));
         }
+    }
+
+    /// True for the rule that applies to all records of a function, and gives them that function.
+    fn is_main(&self, rule: &Rule) -> bool {
+        self.functions.iter().any(|function| rule.when == self.tests_of(function))
+            && (fills(rule, Slot::Function) || !rule.set.is_empty())
     }
 
     fn path(&self, field: usize) -> String {
@@ -200,14 +202,17 @@ impl Proposer {
             }
             None => return rule,
         };
-        let is_tested = |one: &Use| statement.tests.iter().any(|(field, _)| *field == one.field);
-        let is_around = |one: &Use| self.catalogue.fields[one.field].is_opened;
-        let is_padded_value = |one: &Use| one.role == VALUE && one.treatment == Treatment::Padding;
-        let lacking =
-            function.uses.iter().filter(|one| roles.contains(&one.role) && !is_tested(one) && !is_padded_value(one));
-        rule.when.extend(
-            lacking.map(|one| (self.path(one.field), if is_around(one) { Test::Null(false) } else { test.clone() })),
-        );
+
+        for one in function.uses.iter().filter(|one| roles.contains(&one.role)) {
+            let is_tested = statement.tests.iter().any(|(field, _)| *field == one.field);
+            let is_padded_value = one.role == VALUE && one.treatment == Treatment::Padding;
+            if is_tested || is_padded_value {
+                continue;
+            }
+
+            let field = &self.catalogue.fields[one.field];
+            rule.when.push((field.path.clone(), if field.is_opened { Test::Null(false) } else { test.clone() }));
+        }
         rule
     }
 
@@ -216,32 +221,16 @@ impl Proposer {
         let mut rules = Vec::new();
         for one in function.uses.iter().filter(|one| one.treatment == Treatment::ByRole) {
             let field = &self.catalogue.fields[one.field];
-            let instead = |test, set: Option<(Detail, bool)>| Rule {
-                when: vec![(field.path.clone(), test)],
-                set: set.into_iter().map(|(detail, truth)| (Slot::Detail(detail), truth.to_string())).collect(),
-                ignore: vec![field.path.clone()],
-                ..Rule::default()
-            };
-
             match one.role {
                 Role::Detail(IF_VALUE) if one.is_ever_empty && function.of_store != Some(StoreFunction::Cas) => {
-                    let is_confirmed = self.renaming.within(&function.name, &field.path) == Some(IF_VALUE.name());
-                    rules.push(if (field.is_shared || one.is_bare) && !is_confirmed {
-                        instead(Test::Present(false), None)
-                    } else {
-                        instead(Test::Null(true), Some((Detail::Condition("if_absent"), true)))
-                    });
+                    rules.push(self.rule_for_empty_expectation(function, one));
                 }
-                Role::Detail(flag) => {
-                    let renamed = |word: &String| Some((word.clone(), truth_of(self.renaming.new_name(word)?)?));
-                    let words = one.words.iter().filter_map(renamed);
-                    rules.extend(words.map(|(word, truth)| instead(Test::is(&word), Some((flag, truth)))));
-                }
-                Role::Blank
-                    if field.is_opened
-                        && function.uses.iter().any(|other| other.field == one.field && other.role != one.role) =>
-                {
-                    rules.push(instead(Test::OneOf(vec!["{}".to_owned(), "[]".to_owned()]), None));
+                Role::Detail(flag) => rules.extend(one.words.iter().filter_map(|word| {
+                    let truth = truth_of(self.renaming.new_name(word)?)?;
+                    Some(setting_flag(&field.path, Test::is(word), flag, truth))
+                })),
+                Role::Blank if field.is_opened && has_other_role(function, one) => {
+                    rules.push(ignoring(&field.path, Test::OneOf(vec!["{}".to_owned(), "[]".to_owned()])));
                 }
                 _ => {}
             }
@@ -249,44 +238,30 @@ impl Proposer {
         rules
     }
 
+    /// An empty expected value asks for a missing key, unless the layout forces every record to have the field.
+    fn rule_for_empty_expectation(&self, function: &Function, one: &Use) -> Rule {
+        let field = &self.catalogue.fields[one.field];
+        let is_confirmed = self.renaming.within(&function.name, &field.path) == Some(IF_VALUE.name());
+        if (field.is_shared || one.is_bare) && !is_confirmed {
+            ignoring(&field.path, Test::Present(false))
+        } else {
+            setting_flag(&field.path, Test::Null(true), Detail::Condition("if_absent"), true)
+        }
+    }
+
     /// An object that only some records have opened is taken whole by a second rule.
     fn field_rules(&self, function: &Function) -> Vec<Rule> {
         let mut uses: Vec<&Use> = function.uses.iter().collect();
         uses.sort_by_key(|one| (one.role != Role::New, one.role != RESULT, self.catalogue.fields[one.field].rank));
 
-        let mut rules = [Rule::default(), Rule::default()];
+        let mut main = Rule::default();
+        let mut of_objects = Rule::default();
         for one in uses {
-            let field = &self.catalogue.fields[one.field];
-            let has_slot = |other: &Use| other.field == one.field && other.role.slot().is_some();
-            let is_outcome = one.role.is_status() || one.role == Role::Unknown;
-            let rule = &mut rules[usize::from(field.is_opened)];
-
-            match one.role.slot() {
-                Some(slot) => {
-                    rule.padding.extend((one.treatment == Treatment::Padding).then(|| field.path.clone()));
-                    add_take(rule, self.slot_in(function, one, slot), self.part_of_key(one), &field.path);
-                }
-                None if one.role == Role::Data && field.rank > 0 => {}
-                None if one.role == Role::Data => {
-                    for slot in [Slot::Input, Slot::Output] {
-                        add_take(rule, slot, Some(field.name.clone()), &field.path);
-                    }
-                }
-                None if one.role != Role::Remark && function.uses.iter().any(has_slot) => {}
-                None if is_outcome
-                    || one.role == Role::Unsuited && !one.is_ever_set
-                    || one.role == Role::Blank && field.is_opened =>
-                {
-                    rule.padding.extend((one.is_ever_empty || !is_outcome).then(|| field.path.clone()));
-                }
-                None if !rule.ignore.contains(&field.path) => rule.ignore.push(field.path.clone()),
-                None => {}
-            }
+            let rule = if self.catalogue.fields[one.field].is_opened { &mut of_objects } else { &mut main };
+            self.add_use(rule, function, one);
         }
 
-        let [main, _] = &mut rules;
-        let ignored = main.ignore.clone();
-        main.take.iter_mut().for_each(|take| take.paths.retain(|path| !ignored.contains(path)));
+        main.take.iter_mut().for_each(|take| take.paths.retain(|path| !main.ignore.contains(path)));
         main.take.retain(|take| !take.paths.is_empty());
         match function.naming {
             Naming::Record => main.take.extend([Slot::Input, Slot::Output].map(|slot| Take::new(slot, WHOLE))),
@@ -296,9 +271,42 @@ impl Proposer {
             _ => {}
         }
 
-        let order = |take: &Take| Slot::all().position(|slot| slot == take.slot);
-        rules.iter_mut().for_each(|rule| rule.take.sort_by_key(order));
-        rules.into_iter().filter(|rule| *rule != Rule::default()).collect()
+        let mut rules = vec![main, of_objects];
+        rules.retain(|rule| *rule != Rule::default());
+        for rule in &mut rules {
+            rule.take.sort_by_key(|take| Slot::all().position(|slot| slot == take.slot));
+        }
+        rules
+    }
+
+    /// Makes a rule take a field, treat it as padding, or ignore it.
+    fn add_use(&self, rule: &mut Rule, function: &Function, one: &Use) {
+        let field = &self.catalogue.fields[one.field];
+        if let Some(slot) = one.role.slot() {
+            if one.treatment == Treatment::Padding {
+                rule.padding.push(field.path.clone());
+            }
+            add_take(rule, self.slot_in(function, one, slot), self.part_of_key(one), &field.path);
+            return;
+        }
+
+        let has_slot = |other: &Use| other.field == one.field && other.role.slot().is_some();
+        match one.role {
+            Role::Data if field.rank > 0 => {}
+            Role::Data => {
+                for slot in [Slot::Input, Slot::Output] {
+                    add_take(rule, slot, Some(field.name.clone()), &field.path);
+                }
+            }
+            role if role != Role::Remark && function.uses.iter().any(has_slot) => {}
+            role if role.is_status() || role == Role::Unknown => {
+                rule.padding.extend(one.is_ever_empty.then(|| field.path.clone()));
+            }
+            Role::Unsuited if !one.is_ever_set => rule.padding.push(field.path.clone()),
+            Role::Blank if field.is_opened => rule.padding.push(field.path.clone()),
+            _ if !rule.ignore.contains(&field.path) => rule.ignore.push(field.path.clone()),
+            _ => {}
+        }
     }
 
     /// The value of a flat read is its answer, unless it is the argument beside a result.
@@ -327,6 +335,24 @@ impl Proposer {
 /// False for a success that no field states.
 fn needs_rule(statement: &Statement) -> bool {
     !statement.tests.is_empty() || statement.lacks.is_some() || statement.phase != Phase::Ended(Answer::Ok)
+}
+
+fn fills(rule: &Rule, slot: Slot) -> bool {
+    rule.take.iter().any(|take| take.slot == slot)
+}
+
+fn has_other_role(function: &Function, one: &Use) -> bool {
+    function.uses.iter().any(|other| other.field == one.field && other.role != one.role)
+}
+
+/// A rule that ignores a field if its content passes the test.
+fn ignoring(path: &str, test: Test) -> Rule {
+    Rule { when: vec![(path.to_owned(), test)], ignore: vec![path.to_owned()], ..Rule::default() }
+}
+
+/// Like [`ignoring`], but sets a flag in the place of the field.
+fn setting_flag(path: &str, test: Test, flag: Detail, truth: bool) -> Rule {
+    Rule { set: vec![(Slot::Detail(flag), truth.to_string())], ..ignoring(path, test) }
 }
 
 fn add_take(rule: &mut Rule, slot: Slot, part: Option<String>, path: &str) {

@@ -40,33 +40,26 @@ impl<'a> FirstObject<'a> {
 
     /// Reads names up to the end of the object, or to invalid JSON.
     fn read_names(&mut self, fields: &'a str) {
-        let bytes = fields.as_bytes();
-        let (mut depth, mut at, mut is_name) = (0, 0, true);
-        while let Some(byte) = bytes.get(at) {
+        let mut depth = 0;
+        let mut at = 0;
+        let mut is_name = true;
+        while let Some(byte) = fields.as_bytes().get(at) {
             at += 1;
             match byte {
                 b'"' => {
-                    let begin = at;
-                    while bytes.get(at).is_some_and(|byte| *byte != b'"') {
-                        // Strings do not span lines.
-                        if bytes[at] == b'\n' {
-                            return;
-                        }
-                        at += 1 + usize::from(bytes[at] == b'\\');
-                    }
+                    let Some(end) = end_of_string(fields.as_bytes(), at) else { return };
                     if depth == 0 && is_name {
-                        self.names.extend(fields.get(begin..at));
+                        self.names.extend(fields.get(at..end));
                         is_name = false;
                     }
-                    at += 1;
+                    at = end + 1;
                 }
                 b'{' | b'[' if is_name && depth == 0 => return,
-                b'{' | b'[' => {
-                    let is_array = *byte == b'[' && depth == 0 && self.array.is_none();
-                    let value = fields.get(at - 1..).filter(|_| is_array);
-                    self.array = self.array.or(value.filter(|value| value[1..].trim_start().starts_with('{')));
+                b'[' if depth == 0 && self.array.is_none() && fields[at..].trim_start().starts_with('{') => {
+                    self.array = Some(&fields[at - 1..]);
                     depth += 1;
                 }
+                b'{' | b'[' => depth += 1,
                 b'}' if depth == 0 => {
                     self.is_whole = true;
                     return;
@@ -80,6 +73,19 @@ impl<'a> FirstObject<'a> {
 
     pub(crate) fn has(&self, name: &str) -> bool {
         self.names.iter().any(|known| known.eq_ignore_ascii_case(name))
+    }
+}
+
+/// The offset of the next quote that is not escaped. Without one, it is at or just beyond the end of the text.
+fn end_of_string(bytes: &[u8], mut at: usize) -> Option<usize> {
+    loop {
+        match bytes.get(at) {
+            None | Some(b'"') => return Some(at),
+            // Strings do not span lines.
+            Some(b'\n') => return None,
+            Some(b'\\') => at += 2,
+            Some(_) => at += 1,
+        }
     }
 }
 

@@ -20,6 +20,8 @@ use serde_json::value::RawValue;
 use super::cell::Cell;
 use super::first_object::{FirstObject, SEVERAL_ARRAYS};
 use super::json_error;
+use super::pattern::Pattern;
+use super::presets::Preset;
 use super::record::{Named, Record, object_at};
 use super::scan::{Rejection, Scan, Scanner, State};
 use crate::problem::Problem;
@@ -37,6 +39,9 @@ pub(crate) const OUTER: &str = "outer.";
 /// The same if the first list was taken for the only one, so that its records lack such fields.
 pub(crate) const OF_LATER_LISTS: &str = "later.";
 const MAX_OUTER: usize = 16;
+
+/// The ways to get JSON from a line, in the order in which they are tried.
+const TO_JSON: [fn(&str) -> Option<String>; 3] = [|line| Some(line.to_owned()), literal_in, cell_in];
 
 impl Scan<'_> {
     pub(super) fn lines(&mut self, mut state: State, more: bool) -> (usize, State) {
@@ -145,21 +150,14 @@ impl Scan<'_> {
 
     /// Tries each notation on a line, until one yields a record.
     fn line(&mut self, line: &str, depth: usize) -> Option<Problem> {
-        let (scanner, line, used) = (self.scanner, without_colours(line), self.tally.used);
-        if let Some((pattern, preset)) = &scanner.pattern
+        let line = without_colours(line);
+        if let Some((pattern, preset)) = &self.scanner.pattern
             && !line.starts_with("{\"log\"")
         {
-            let (records, rest) = pattern.records(&line);
-            let mut problem = None;
-            for fields in records {
-                let mut record = self.record(fields);
-                record.preset = *preset;
-                problem = problem.or(self.add(&mut record, scanner).err().and_then(Rejection::problem));
-            }
-            let is_used = self.tally.used > used;
-            let missed = || pattern.nearly_matches(&rest, is_used).filter(|_| preset.is_none() && rest.len() > 1);
-            return problem.or_else(missed).or_else(|| self.remains(&rest, is_used));
+            return self.line_by_pattern(&line, pattern, *preset);
         }
+
+        let used = self.tally.used;
         let mut problem = match self.model.add_text(&line, &self.record(Vec::new()), self.tally) {
             Ok(()) => {
                 self.tally.used += 1;
@@ -168,24 +166,41 @@ impl Scan<'_> {
             Err(Rejection::Wrong(problem)) => return Some(problem),
             Err(rejection) => rejection.problem(),
         };
-        // What Python or JavaScript printed, and a cell of a table, where quotes are doubled.
-        let literal = || literal_in(&line);
-        let cell = || line.contains("{\"\"").then(|| line.replace("\"\"", "\""));
+
         let mut rest = None;
-        for notation in [&(|| Some(line.to_string())) as &dyn Fn() -> Option<String>, &literal, &cell] {
-            let Some(json) = notation() else { continue };
+        for json in TO_JSON.iter().filter_map(|to_json| to_json(&line)) {
             let (found, between) = self.objects(&json, depth);
             if self.tally.used > used {
                 return found.or_else(|| self.remains(&between, true));
             }
-            (problem, rest) = (problem.or(found), rest.or(Some(between)));
+            problem = problem.or(found);
+            rest = rest.or(Some(between));
         }
+
         let pairs = pairs_in(&line);
         let found = if pairs.len() > 1 || line.contains("=\"") { self.object(self.record(pairs), depth) } else { None };
         if self.tally.used > used {
             return found;
         }
         problem.or(found).or_else(|| self.remains(&rest.unwrap_or_default(), false))
+    }
+
+    /// Reads each match in a line. `preset` is `None` for the user's pattern.
+    fn line_by_pattern(&mut self, line: &str, pattern: &Pattern, preset: Option<&'static Preset>) -> Option<Problem> {
+        let used = self.tally.used;
+        let (records, rest) = pattern.records(line);
+        let mut problem = None;
+        for fields in records {
+            let mut record = Record { preset, ..self.record(fields) };
+            let added = self.add(&mut record, self.scanner);
+            problem = problem.or(added.err().and_then(Rejection::problem));
+        }
+
+        let is_used = self.tally.used > used;
+        if preset.is_none() && rest.len() > 1 {
+            problem = problem.or_else(|| pattern.nearly_matches(&rest, is_used));
+        }
+        problem.or_else(|| self.remains(&rest, is_used))
     }
 
     /// Reads the JSON objects in a line. Returns the text between them, too.
@@ -323,6 +338,11 @@ fn literal_in(line: &str) -> Option<String> {
     let mut json = Vec::new();
     Literals::default().rewrite(&line.as_bytes()[begin..], &mut json);
     String::from_utf8(json).ok().filter(|json| json.trim_end().ends_with(['}', ']', ',']) && json.contains('}'))
+}
+
+/// Converts an object in a cell of a table, where quotes are doubled, to JSON.
+fn cell_in(line: &str) -> Option<String> {
+    line.contains("{\"\"").then(|| line.replace("\"\"", "\""))
 }
 
 /// The `name=value` pairs of a line.

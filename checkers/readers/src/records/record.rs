@@ -60,35 +60,40 @@ impl<'a> Record<'a> {
 
     /// Translates the names of the fields: by the first preset that fits, and by the user's renaming, which wins.
     pub(crate) fn translate(&mut self, presets: &'static [Preset], renaming: &'a Renaming) {
-        let fits = |preset: &&Preset| {
-            !preset.has.is_empty() && preset.has.iter().all(|path| find(&self.fields, path).is_some())
-        };
-        self.preset = self.preset.or_else(|| presets.iter().find(fits));
+        self.preset = self.preset.or_else(|| presets.iter().find(|preset| self.fits(preset)));
         let known = self.preset.map_or(&[][..], |preset| preset.names);
         if known.is_empty() && renaming.is_empty() {
             return;
         }
+
+        // Only the outermost fields can be renamed, so nested ones join them first.
         for (path, new) in renaming.pairs().chain(known.iter().copied()) {
-            let is_nested = path.contains('.') && !self.fields.iter().any(|field| field.name == path);
             if new == "*" {
                 self.fields.extend(find(&self.fields, path).and_then(|cell| cell.fields()).unwrap_or_default());
-            } else if is_nested {
+            } else if path.contains('.') && !self.fields.iter().any(|field| field.name == path) {
                 self.fields.extend(find(&self.fields, path).map(|cell| Named::new(path, cell)));
             }
         }
+
         for field in &mut self.fields {
             let by_preset = || known.iter().find(|(old, _)| *old == field.name).map(|(_, new)| *new);
             if let Some(new) = renaming.new_name(&field.name).or_else(by_preset) {
                 field.rename(new);
             }
         }
+
         // An object whose fields a preset took out is no ignored field.
-        let is_opened = |name: &str| {
-            known.iter().any(|(path, _)| path.strip_prefix(name).is_some_and(|rest| rest.starts_with('.')))
-        };
-        self.fields.retain(|field| field.name != "*" && !is_opened(&field.name));
+        self.fields.retain(|field| field.name != "*" && !known.iter().any(|(path, _)| is_inside(path, &field.name)));
         self.fields.sort_by_key(|field| (renaming.new_name(field.written()).is_none(), field.old.is_none()));
     }
+
+    fn fits(&self, preset: &Preset) -> bool {
+        !preset.has.is_empty() && preset.has.iter().all(|path| find(&self.fields, path).is_some())
+    }
+}
+
+fn is_inside(path: &str, object: &str) -> bool {
+    path.strip_prefix(object).is_some_and(|rest| rest.starts_with('.'))
 }
 
 /// The cell at a path such as `httpRequest.status`. Names may contain dots themselves.

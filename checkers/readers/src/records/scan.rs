@@ -119,39 +119,32 @@ impl<'a> Scanner<'a> {
         reader: &'a Reader,
         may_break_off: bool,
     ) -> Self {
-        let wrapped = match reader.renaming.mapping().and_then(|mapping| mapping.records.as_deref()) {
-            Some(name) => array_named(head, name),
-            None => FirstObject::records_in_field(head, &reader.renaming, vocabulary.is_record),
-        };
-        let needs_wrapper = wrapped.is_some() && vocabulary.takes_outer_fields && has_outer_fields(head, reader);
-        let wrapped = if needs_wrapper { None } else { wrapped };
+        let wrapped = wrapped_records(head, vocabulary, reader);
         let wrapper = wrapped.and_then(|at| name_before(&head[..at]));
         if let Some(at) = wrapped {
             let blanks: String = head[..at].bytes().map(|byte| if byte == b'\n' { '\n' } else { ' ' }).collect();
             head.replace_range(..at, &blanks);
         }
-        let lines = || head.lines().filter(|line| !line.trim().is_empty()).take(SAMPLE);
-        let texts = || vocabulary.presets.iter().filter_map(|preset| Some((preset, preset.text?)));
-        let pattern = reader.pattern.clone().map(|pattern| (pattern, None)).or_else(|| {
-            let mut patterns = texts().map(|(preset, (pattern, _))| (Pattern::from_preset(pattern), Some(preset)));
-            patterns.find(|(pattern, _)| lines().any(|line| pattern.matches(line)))
-        });
-        let table = pattern.is_none().then(|| Table::new(head, vocabulary, &reader.renaming)).flatten();
-        let is_record = |line: &&str| match (&pattern, &table) {
+
+        let pattern = match &reader.pattern {
+            Some(pattern) => Some((pattern.clone(), None)),
+            None => pattern_of_preset(head, vocabulary).map(|(pattern, preset)| (pattern, Some(preset))),
+        };
+        let table = if pattern.is_none() { Table::new(head, vocabulary, &reader.renaming) } else { None };
+        let first_record = first_lines(head).find(|line| match (&pattern, &table) {
             (Some((pattern, _)), _) => pattern.matches(line),
             (_, Some(table)) => table.begins_with(line),
             _ => ["{\"", "{:", "] \""].iter().any(|sign| line.contains(sign)) || pairs(line) > 2,
-        };
-        let records = first_records(lines(), vocabulary, reader);
+        });
+
+        let records = first_records(first_lines(head), vocabulary, reader);
+        let text_formats = vocabulary.presets.iter().filter_map(|preset| preset.text);
         Scanner {
             shared_names: shared_names(&records, vocabulary),
-            has_logger_version: has_logger_version(lines(), &records, reader),
-            sample: lines().find(is_record).map(shape).unwrap_or_default(),
-            least_pairs: head
-                .rsplit_once('\n')
-                .and_then(|(whole, _)| whole.lines().take(SAMPLE).map(pairs).filter(|pairs| *pairs > 2).min())
-                .unwrap_or(0),
-            signs: texts().map(|(_, (_, sign))| Pattern::from_preset(sign)).collect(),
+            has_logger_version: has_logger_version(first_lines(head), &records, reader),
+            sample: first_record.map(shape).unwrap_or_default(),
+            least_pairs: least_pairs(head).unwrap_or(0),
+            signs: text_formats.map(|(_, sign)| Pattern::from_preset(sign)).collect(),
             beginning: State { is_wrapped: wrapped.is_some(), ..State::default() },
             date_order: DateOrder::declared(&reader.renaming).or_else(|| DateOrder::shown_in(head)),
             wrapper,
@@ -187,6 +180,35 @@ impl<'a> Scanner<'a> {
     ) -> Scan<'s> {
         Scan { scanner: self, text, model, tally, at: 0, line: lines + 1, nested: Vec::new() }
     }
+}
+
+fn first_lines(head: &str) -> impl Iterator<Item = &str> {
+    head.lines().filter(|line| !line.trim().is_empty()).take(SAMPLE)
+}
+
+/// The offset of an array of records in a larger object, unless the rest of that object may matter.
+fn wrapped_records(head: &str, vocabulary: &Vocabulary, reader: &Reader) -> Option<usize> {
+    let at = match reader.renaming.mapping().and_then(|mapping| mapping.records.as_deref()) {
+        Some(name) => array_named(head, name)?,
+        None => FirstObject::records_in_field(head, &reader.renaming, vocabulary.is_record)?,
+    };
+    let needs_wrapper = vocabulary.takes_outer_fields && has_outer_fields(head, reader);
+    (!needs_wrapper).then_some(at)
+}
+
+/// The first text format that matches one of the first lines.
+fn pattern_of_preset(head: &str, vocabulary: &Vocabulary) -> Option<(Pattern, &'static Preset)> {
+    vocabulary.presets.iter().find_map(|preset| {
+        let (expression, _) = preset.text?;
+        let pattern = Pattern::from_preset(expression);
+        first_lines(head).any(|line| pattern.matches(line)).then_some((pattern, preset))
+    })
+}
+
+fn least_pairs(head: &str) -> Option<usize> {
+    // The last line may be incomplete.
+    let (whole_lines, _) = head.rsplit_once('\n')?;
+    whole_lines.lines().take(SAMPLE).map(pairs).filter(|pairs| *pairs > 2).min()
 }
 
 /// True if the fields beside a list of records may matter: if a mapping asks for them, or if a second object follows.

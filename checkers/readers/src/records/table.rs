@@ -134,54 +134,110 @@ impl Table {
 
     /// Checks that a row is whole. `is_last` is true if it has no line ending.
     fn check(&self, row: &str, cells: &[&str], is_last: bool) -> Result<(), Problem> {
-        let (found, expected, separator) = (cells.len(), self.names.len(), self.separator);
-        let is_row = |line: &str| line.matches(separator).count() + 1 >= expected;
-        // Some writers leave out empty cells at the end of a row.
-        let omits_cells = || {
-            let short = self.rows.iter().filter(|cells| (2..expected).contains(&cells.len())).count();
-            let keeps = self.rows.iter().any(|cells| cells.last().is_some_and(String::is_empty));
-            // A row that was broken in two has one cell more.
-            let is_broken = self.rows.windows(2).any(|rows| rows[0].len() + rows[1].len() == expected + 1);
-            !keeps && !is_broken && (short > 1 || separator == '\t')
-        };
-        let is_cut = || {
-            let last = cells[found - 1].trim();
-            let others = || self.rows.iter().filter_map(|cells| cells.get(found - 1)).filter(|cell| *cell != last);
-            let repeats =
-                self.rows.iter().filter(|cells| cells.get(found - 1).is_some_and(|cell| cell == last)).count();
-            repeats < 2 && others().all(|cell| cell.len() > last.len()) && others().any(|cell| cell.starts_with(last))
-        };
-        // An aligned row has all its cells even if it was cut, but more of them are empty than in any other row.
-        let ends_early = || {
-            let others = self.rows.iter().map(|cells| cells.iter().rev().take_while(|cell| cell.is_empty()).count());
-            let empty = cells.iter().rev().take_while(|cell| cell.is_empty()).count();
-            separator == ' ' && empty > 1 && others.filter(|others| *others >= empty).count() < 2
-        };
-        let quotes = |text: &str| text.matches('"').count();
-        let is_open = || {
-            quotes(row) % 2 == 1 && row.rsplit(separator).any(|cell| cell.starts_with('"') && quotes(cell) % 2 == 1)
-                || cells.iter().any(|cell| cell.lines().skip(1).any(is_row))
-        };
-        let problem = if row.contains('"') && is_open() {
-            "found a quoted cell that does not end in its row: expected a closing `\"`".to_owned()
-        } else if is_last
-            && (found < expected
-                && !(omits_cells() && self.rows.iter().filter(|cells| cells.len() == found).count() > 1)
-                || is_cut()
-                || ends_early())
-        {
-            CUT_OFF.to_owned()
-        } else if found < expected && !omits_cells() {
+        if row.contains('"') && self.has_open_quote(row, cells) {
+            return Err(Problem::new(0, "found a quoted cell that does not end in its row: expected a closing `\"`"));
+        }
+        if is_last && (self.lacks_cells(cells.len()) || self.ends_in_cut_cell(cells) || self.ends_early(cells)) {
+            return Err(Problem::new(0, CUT_OFF));
+        }
+
+        let found = cells.len();
+        let expected = self.names.len();
+        if found < expected && !self.omits_empty_cells() {
             let cells = if found == 1 { "cell" } else { "cells" };
-            format!("found {found} {cells} in a table of {expected} columns: expected a cell in each column")
-        } else if cells.iter().skip(expected).any(|cell| !cell.trim().is_empty()) {
-            format!(
+            let problem =
+                format!("found {found} {cells} in a table of {expected} columns: expected a cell in each column");
+            return Err(problem.into());
+        }
+        if cells.iter().skip(expected).any(|cell| !cell.trim().is_empty()) {
+            let separator = self.separator;
+            let problem = format!(
                 "found {found} cells in a table of {expected} columns: expected double quotes around text with `{separator}`"
-            )
-        } else {
-            return Ok(());
-        };
-        Err(problem.into())
+            );
+            return Err(problem.into());
+        }
+        Ok(())
+    }
+
+    /// True if a quoted cell does not end, or has swallowed a line that looks like a row.
+    fn has_open_quote(&self, row: &str, cells: &[&str]) -> bool {
+        let has_odd_quotes = |text: &str| text.matches('"').count() % 2 == 1;
+        let mut further_lines = cells.iter().flat_map(|cell| cell.lines().skip(1));
+        has_odd_quotes(row) && row.rsplit(self.separator).any(|cell| cell.starts_with('"') && has_odd_quotes(cell))
+            || further_lines.any(|line| line.matches(self.separator).count() + 1 >= self.names.len())
+    }
+
+    /// Some writers leave out empty cells at the end of a row.
+    fn omits_empty_cells(&self) -> bool {
+        let columns = self.names.len();
+        let short = self.rows.iter().filter(|cells| (2..columns).contains(&cells.len())).count();
+        let keeps = self.rows.iter().any(|cells| cells.last().is_some_and(String::is_empty));
+        // A row that was broken in two has one cell more.
+        let is_broken = self.rows.windows(2).any(|rows| rows[0].len() + rows[1].len() == columns + 1);
+        !keeps && !is_broken && (short > 1 || self.separator == '\t')
+    }
+
+    /// True if this number of cells is too small, and not usual in the table.
+    fn lacks_cells(&self, found: usize) -> bool {
+        found < self.names.len()
+            && !(self.omits_empty_cells() && self.rows.iter().filter(|cells| cells.len() == found).count() > 1)
+    }
+
+    /// True if the last cell is shorter than the others in its column, and is the beginning of one of them.
+    fn ends_in_cut_cell(&self, cells: &[&str]) -> bool {
+        let at = cells.len() - 1;
+        let last = cells[at].trim();
+        let column = self.rows.iter().filter_map(|cells| cells.get(at));
+        let mut others = column.clone().filter(|cell| *cell != last);
+
+        column.filter(|cell| *cell == last).count() < 2
+            && others.clone().all(|cell| cell.len() > last.len())
+            && others.any(|cell| cell.starts_with(last))
+    }
+
+    /// An aligned row has all its cells even if it was cut, but more of them are empty than in any other row.
+    fn ends_early(&self, cells: &[&str]) -> bool {
+        let others = self.rows.iter().map(|cells| cells.iter().rev().take_while(|cell| cell.is_empty()).count());
+        let empty = cells.iter().rev().take_while(|cell| cell.is_empty()).count();
+        self.separator == ' ' && empty > 1 && others.filter(|others| *others >= empty).count() < 2
+    }
+
+    /// True for a line between the rows: a comment, an object or a message.
+    fn is_other_line(&self, row: &str, cells: Option<&StringRecord>) -> bool {
+        let is_comment = row.starts_with('#') && !self.first_line.starts_with('#');
+        // An object may happen to have as many commas as a row.
+        if is_comment || row.starts_with("{\"") && row.ends_with('}') {
+            return true;
+        }
+
+        let Some(cells) = cells else { return false };
+        let is_sentence =
+            cells.len() == 1 || cells.len() < self.names.len() && cells.iter().all(|cell| cell.trim().contains(' '));
+        // A single word is more likely the rest of a cell than a message.
+        is_sentence
+            && row.contains([' ', '{'])
+            && !row.contains('\n')
+            && !row.starts_with(|first: char| first.is_ascii_digit())
+    }
+
+    /// True if a column of times holds text, and the row has further contents.
+    fn is_shifted(&self, cells: &[&str]) -> bool {
+        let mut filled = cells.iter().zip(&self.are_times).filter(|(cell, _)| !cell.trim().is_empty());
+        filled.clone().count() > 1
+            && filled.any(|(cell, is_time)| *is_time && !cell.contains(|char: char| char.is_ascii_digit()))
+    }
+
+    /// Gives the cells of a row the names of their columns.
+    fn fields<'t>(&'t self, cells: &[&'t str], has_mapping: bool) -> Vec<Named<'t>> {
+        let mut fields = Vec::with_capacity(self.names.len());
+        for (at, (name, is_time)) in self.names.iter().zip(&self.are_times).enumerate() {
+            let text = cells.get(at).copied().unwrap_or_default();
+            // Data frames number their rows in a first column without a name.
+            if !name.is_empty() || has_mapping && at > 0 && !text.trim().is_empty() {
+                fields.push(Named::new(name, self.cell(text, *is_time)));
+            }
+        }
+        fields
     }
 
     /// Some spreadsheets write `0,25` for a time. Consoles write `-` for a missing value.
@@ -253,67 +309,49 @@ impl Scan<'_> {
     /// Reads a row with its line ending. `cells` are given if a CSV reader has split it.
     fn row(&mut self, table: &Table, at: usize, line: &str, cells: Option<&StringRecord>) {
         let row = line.trim_end_matches(['\r', '\n']);
-        // A comment, or an object that happens to have as many commas as a row.
-        let is_other =
-            row.starts_with('#') && !table.first_line.starts_with('#') || row.starts_with("{\"") && row.ends_with('}');
-        // A single word is more likely the rest of a cell than a message.
-        let is_message = || {
-            row.contains([' ', '{']) && !row.contains('\n') && !row.starts_with(|first: char| first.is_ascii_digit())
-        };
-        let is_sentence = |cells: &StringRecord| {
-            cells.len() == 1 || cells.len() < table.names.len() && cells.iter().all(|cell| cell.trim().contains(' '))
-        };
-        if is_other || cells.is_some_and(is_sentence) && is_message() {
+        if table.is_other_line(row, cells) {
             return self.other_line(at, row);
         }
+
         self.go_to(at);
-        let (scanner, is_last) = (self.scanner, at + row.len() == self.text.len());
-        let read = |scan: &mut Self| {
-            let split;
-            let is_loose = |cell: &str| cell.starts_with(' ') && cell.trim_start().starts_with('"');
-            let mut source = "";
-            let cells: Vec<&str> = match cells.filter(|cells| !cells.iter().any(is_loose)) {
-                Some(cells)
-                    if row.len() < line.len()
-                        && let Some(in_place) = parts_of(row, cells) =>
-                {
-                    source = line;
-                    in_place
-                }
-                Some(cells) => cells.iter().collect(),
-                None => {
-                    split = table.cells(row)?;
-                    split.iter().map(String::as_str).collect()
-                }
-            };
-            table.check(row, &cells, is_last)?;
-            let filled = || cells.iter().zip(&table.are_times).filter(|(cell, _)| !cell.trim().is_empty());
-            let is_shifted = || {
-                filled().count() > 1
-                    && filled().any(|(cell, is_time)| *is_time && !cell.contains(|char: char| char.is_ascii_digit()))
-            };
-            let texts = cells.iter().copied().chain(std::iter::repeat("")).zip(&table.are_times);
-            // Data frames number their rows in a first column without a name.
-            let is_declared = scanner.reader.mapping().is_some();
-            let fields = table.names.iter().zip(texts).enumerate();
-            let fields = fields.filter(|(at, (name, (text, _)))| {
-                !name.is_empty() || is_declared && *at > 0 && !text.trim().is_empty()
-            });
-            let fields = fields.map(|(_, (name, (text, is_time)))| Named::new(name, table.cell(text, *is_time)));
-            let mut record = Record { source, ..scan.record(Vec::with_capacity(table.names.len())) };
-            record.fields.extend(fields);
-            match scan.add(&mut record, scanner) {
-                Err(Rejection::Noise) if is_shifted() => {
-                    Err(Problem::new(0, "found text in a column of times: expected a whole row").into())
-                }
-                added => added,
-            }
-        };
-        self.count(row, |scan| match read(scan) {
+        self.count(row, |scan| match scan.add_row(table, row, line, cells) {
             Err(Rejection::Noise) => scan.whole_line(row),
             added => added.err().and_then(Rejection::problem),
         });
     }
+
+    /// Passes the current row to the model. `line` is the row with its line ending.
+    fn add_row(&mut self, table: &Table, row: &str, line: &str, cells: Option<&StringRecord>) -> Result<(), Rejection> {
+        let split;
+        let (cells, source): (Vec<&str>, &str) = match cells.filter(|cells| !cells.iter().any(has_blank_before_quote)) {
+            Some(cells)
+                if row.len() < line.len()
+                    && let Some(in_place) = parts_of(row, cells) =>
+            {
+                (in_place, line)
+            }
+            Some(cells) => (cells.iter().collect(), ""),
+            None => {
+                split = table.cells(row)?;
+                (split.iter().map(String::as_str).collect(), "")
+            }
+        };
+        let is_last = self.at + row.len() == self.text.len();
+        table.check(row, &cells, is_last)?;
+
+        let fields = table.fields(&cells, self.scanner.reader.mapping().is_some());
+        let mut record = Record { source, ..self.record(fields) };
+        match self.add(&mut record, self.scanner) {
+            Err(Rejection::Noise) if table.is_shifted(&cells) => {
+                Err(Problem::new(0, "found text in a column of times: expected a whole row").into())
+            }
+            added => added,
+        }
+    }
+}
+
+fn has_blank_before_quote(cell: &str) -> bool {
+    cell.starts_with(' ') && cell.trim_start().starts_with('"')
 }
 
 /// The cells as parts of their row, unless one has doubled quotes.

@@ -32,41 +32,69 @@ fn parts(line: &str) -> Option<(&str, u64, &str)> {
 
 /// Adds an entry.
 pub(super) fn add(line: &str, place: &Record<'_>, requests: &mut Requests, tally: &mut Tally) -> Result<(), Rejection> {
-    let damaged = || Problem::new(0, "found a damaged entry of an access log: expected one whole entry in each line");
-    let is_date = |(at, _): (usize, _)| {
-        line.as_bytes()[at..].get(..8).is_some_and(|date| matches!(date, [_, b'0'..=b'3', _, b'/', _, _, _, b'/']))
-    };
-    let signs = line.match_indices('[').filter(|found| is_date(*found)).count().max(line.matches(" HTTP/").count());
-    let Some((date, time, rest)) = parts(line).filter(|_| signs <= 1) else {
+    let entries = count_entries(line);
+    let (Some((date, time, rest)), ..=1) = (parts(line), entries) else {
         // The error logs of servers quote the request line, too.
-        let is_entry = signs > 0 && !line.contains("request: \"") && !line.contains("{\"");
+        let is_entry = entries > 0 && !line.contains("request: \"") && !line.contains("{\"");
         return Err(if is_entry { Rejection::Partial(damaged()) } else { Rejection::Noise });
     };
-    let whole = |name, number: u64| Named::new(name, Cell::bare(number.to_string()));
-    if !date.contains('/') {
-        let (status, length) = of_envoy(rest).ok_or_else(damaged)?;
-        let fields = vec![whole("start_ns", time), whole("http_status", status), whole("duration_ms", length)];
-        return requests.add_request(&place.with(fields), tally);
+    if date.contains('/') {
+        return add_common(time, rest, place, requests, tally);
     }
+
+    let (status, length) = of_envoy(rest).ok_or_else(damaged)?;
+    let fields = vec![number("start_ns", time), number("http_status", status), number("duration_ms", length)];
+    requests.add_request(&place.with(fields), tally)
+}
+
+/// Adds an entry in the common or the combined format. `rest` follows its request line.
+fn add_common(
+    time: u64,
+    rest: &str,
+    place: &Record<'_>,
+    requests: &mut Requests,
+    tally: &mut Tally,
+) -> Result<(), Rejection> {
     let words = words(rest);
-    let status = words.first().filter(|status| status.len() == 3 && words.len() > 1).ok_or_else(damaged)?;
-    let duration = duration_in(&words[2..]);
-    let last = last_number(&words[2..]).filter(|_| duration.is_none());
-    // If the user has given the last number a unit, it is the duration.
-    let with_unit = requests.renaming.new_name(DURATION).map(str::to_owned).zip(last);
-    let (name, length) = with_unit
-        .as_ref()
-        .map_or(("duration_ns", duration.map_or(0, |(length, ..)| length)), |(name, last)| (name, *last));
-    let is_start = duration.map_or(last.is_some(), |(_, date, _)| matches!(date, Date::Start));
-    let fields = vec![
-        whole(if is_start { "start_ns" } else { "end_ns" }, time),
-        Named::new("http_status", Cell::bare(*status)),
-        whole(name, length),
-    ];
+    let (status, appended) = match &words[..] {
+        [status, _size, appended @ ..] if status.len() == 3 => (*status, appended),
+        _ => return Err(damaged().into()),
+    };
+
+    let duration = duration_in(appended);
+    let last = if duration.is_none() { last_number(appended) } else { None };
+    let name_of_last = requests.renaming.new_name(DURATION).map(str::to_owned);
+    let (date, length) = match (duration, last, &name_of_last) {
+        (Some(duration), ..) => (duration.date, number("duration_ns", duration.nanoseconds)),
+        // If the user has given the last number a unit, it is the duration.
+        (None, Some(last), Some(name)) => (Date::Start, number(name, last)),
+        (None, Some(_), None) => (Date::Start, number("duration_ns", 0)),
+        (None, None, _) => (Date::End, number("duration_ns", 0)),
+    };
+    let fields = vec![number(date.field(), time), Named::new("http_status", Cell::bare(status)), length];
     requests.add_request(&place.with(fields), tally)?;
-    requests.notes.extend(duration.map(|(.., note)| note).or(last.is_none().then_some(NO_DURATIONS)));
-    requests.last_numbers.extend(last.filter(|_| with_unit.is_none()).map(|number| (requests.all.len() - 1, number)));
+
+    match last {
+        None => _ = requests.notes.insert(duration.map_or(NO_DURATIONS, |duration| duration.note)),
+        Some(last) if name_of_last.is_none() => requests.last_numbers.push((requests.all.len() - 1, last)),
+        Some(_) => {}
+    }
     Ok(())
+}
+
+/// The number of entries in a line, judged by their dates and their request lines.
+fn count_entries(line: &str) -> usize {
+    let brackets = line.match_indices('[').map(|(at, _)| &line.as_bytes()[at..]);
+    let dates = brackets.filter(|text| matches!(text, [_, b'0'..=b'3', _, b'/', _, _, _, b'/', ..]));
+    dates.count().max(line.matches(" HTTP/").count())
+}
+
+fn damaged() -> Problem {
+    Problem::new(0, "found a damaged entry of an access log: expected one whole entry in each line")
+}
+
+fn number(name: &str, number: u64) -> Named<'_> {
+    Named::new(name, Cell::bare(number.to_string()))
 }
 
 /// The name of the last number, for `--rename duration=duration_ms`.
@@ -90,32 +118,62 @@ enum Date {
     End,
 }
 
-/// Finds the duration among the words after the status and the size. Returns it in nanoseconds, with the meaning of the
-/// date and a remark on the guess.
-fn duration_in(words: &[&str]) -> Option<(u64, Date, &'static str)> {
-    const APACHE: &str = "the last number was read as the duration in microseconds, as Apache writes it with %T/%D";
-    const NGINX: &str = "a number with a fraction was read as the duration in seconds, as nginx writes it";
-    let seconds = |text: &str| text.contains('.').then(|| text.parse::<f64>().ok())?.filter(|time| *time >= 0.0);
-    let nanoseconds = |time: f64| (time * 1e9).round() as u64;
-    let named = words.iter().filter_map(|word| word.split_once('='));
-    let mut named = named.filter(|(name, _)| matches!(*name, "rt" | "request_time" | "duration"));
-    let alone = || words.iter().find_map(|word| seconds(word));
+impl Date {
+    fn field(self) -> &'static str {
+        match self {
+            Date::Start => "start_ns",
+            Date::End => "end_ns",
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+struct GuessedDuration {
+    nanoseconds: u64,
+    date: Date,
+    /// Tells the user about the guess.
+    note: &'static str,
+}
+
+/// Finds the duration among the words after the status and the size.
+fn duration_in(words: &[&str]) -> Option<GuessedDuration> {
+    if let Some(seconds) = seconds_among(words) {
+        let note = "a number with a fraction was read as the duration in seconds, as nginx writes it";
+        return Some(GuessedDuration { nanoseconds: (seconds * 1e9).round() as u64, date: Date::End, note });
+    }
+
     let last = words.last()?;
-    // Some formats name only the time that the upstream server took.
-    let behind = || seconds(last.split_once('=')?.1);
-    if let Some(time) = named.find_map(|(_, time)| seconds(time)).or_else(alone).or_else(behind) {
-        return Some((nanoseconds(time), Date::End, NGINX));
+    if let Some(nanoseconds) = duration_of(last, None) {
+        return Some(GuessedDuration {
+            nanoseconds,
+            date: Date::Start,
+            note: "the last word was read as the duration",
+        });
     }
-    if let Some(time) = duration_of(last, None) {
-        return Some((time, Date::Start, "the last word was read as the duration"));
+
+    // `%T/%D` writes both seconds and microseconds. The name of a browser may also end with a slash and a number.
+    let (seconds, microseconds) = last.split_once('/')?;
+    if !is_whole(seconds) || !is_whole(microseconds) {
+        return None;
     }
-    // `%T/%D` writes both seconds and microseconds.
-    let microseconds: u64 = match last.split_once('/')? {
-        (seconds, microseconds) if is_whole(seconds) && is_whole(microseconds) => microseconds.parse().ok()?,
-        // The name of a browser may also end with a slash and a number.
-        _ => return None,
-    };
-    Some((microseconds.saturating_mul(1_000), Date::Start, APACHE))
+    let nanoseconds = microseconds.parse::<u64>().ok()?.saturating_mul(1_000);
+    let note = "the last number was read as the duration in microseconds, as Apache writes it with %T/%D";
+    Some(GuessedDuration { nanoseconds, date: Date::Start, note })
+}
+
+/// Finds nginx's `$request_time`, with a name or alone.
+fn seconds_among(words: &[&str]) -> Option<f64> {
+    let pairs = words.iter().filter_map(|word| word.split_once('='));
+    pairs
+        .filter(|(name, _)| matches!(*name, "rt" | "request_time" | "duration"))
+        .find_map(|(_, time)| seconds_with_fraction(time))
+        .or_else(|| words.iter().find_map(|word| seconds_with_fraction(word)))
+        // Some formats name only the time that the upstream server took.
+        .or_else(|| seconds_with_fraction(words.last()?.split_once('=')?.1))
+}
+
+fn seconds_with_fraction(text: &str) -> Option<f64> {
+    if text.contains('.') { text.parse().ok().filter(|seconds| *seconds >= 0.0) } else { None }
 }
 
 fn is_whole(word: &str) -> bool {

@@ -11,7 +11,7 @@ use super::record::{Request, Requests};
 use super::{RequestLog, RetriesShown, last_numbers, outcome};
 use crate::account::Account;
 use crate::problem::Problem;
-use crate::records::{Timestamp, plain};
+use crate::records::{Times, Timestamp, plain};
 
 /// The meaning of the fields in this log.
 struct Conventions {
@@ -21,6 +21,13 @@ struct Conventions {
     retries: RetriesShown,
     /// Some clients count attempts from 0.
     counts_from_zero: bool,
+}
+
+/// The names for a request that states none.
+struct DefaultNames {
+    caller: Arc<str>,
+    callee: Arc<str>,
+    class: Arc<str>,
 }
 
 impl Conventions {
@@ -58,27 +65,12 @@ impl Conventions {
     }
 
     /// Returns the attempt that a line describes. `other` is a number for a request without an identifier.
-    fn attempt(
-        &self,
-        record: Request,
-        other: u64,
-        log: &Requests,
-        [client, service, normal]: &[Arc<str>; 3],
-    ) -> Result<Attempt, String> {
-        let at = |moment: Timestamp| log.times.nanoseconds(moment);
-        let (start, end) = match (record.start.map(at), record.end.map(at), record.duration) {
-            (Some(start), Some(end), _) => (start, Some(end)),
-            (Some(start), None, duration) => (start, duration.map(|duration| start.saturating_add(duration))),
-            (None, end, duration) => {
-                let end = end.unwrap_or_default();
-                (end.saturating_sub(duration.unwrap_or_default()), Some(end))
-            }
-        };
+    fn attempt(&self, record: Request, other: u64, log: &Requests, names: &DefaultNames) -> Result<Attempt, String> {
+        let (start, end) = start_and_end(&record, &log.times);
         if end.is_some_and(|end| end < start) {
             return Err(format!("the request in line {} ends before it starts", record.line));
         }
-        let after = |time: u64| start.saturating_add(time);
-        let later = |moment: Timestamp| log.later_times.nanoseconds(moment);
+
         let number = match self.retries {
             RetriesShown::ByCount => record.total,
             _ => record.number.or(record.total),
@@ -87,16 +79,26 @@ impl Conventions {
             // Requests without an identifier get numbers that no other request has.
             request: record.id.unwrap_or(u64::MAX - other),
             outcome: self.outcome(&record).unwrap_or(self.unstated),
-            caller: record.caller.unwrap_or_else(|| Arc::clone(client)),
-            callee: record.callee.unwrap_or_else(|| Arc::clone(service)),
-            class: record.class.unwrap_or_else(|| Arc::clone(normal)),
+            caller: record.caller.unwrap_or_else(|| Arc::clone(&names.caller)),
+            callee: record.callee.unwrap_or_else(|| Arc::clone(&names.callee)),
+            class: record.class.unwrap_or_else(|| Arc::clone(&names.class)),
             number: number.map_or(1, |number| number.saturating_add(self.counts_from_zero.into()).max(1)),
             start,
             end,
-            deadline: record.deadline.map(later).or(record.timeout.map(after)),
-            work_began: record.work_began.map(later).or(record.queued.map(after)),
+            deadline: log.later_time(record.deadline, start, record.timeout),
+            work_began: log.later_time(record.work_began, start, record.queued),
         })
     }
+}
+
+/// In nanoseconds. The duration supplies the time that a request lacks.
+fn start_and_end(record: &Request, times: &Times) -> (u64, Option<u64>) {
+    let end = record.end.map(|end| times.nanoseconds(end));
+    let Some(start) = record.start.map(|start| times.nanoseconds(start)) else {
+        let end = end.unwrap_or_default();
+        return (end.saturating_sub(record.duration.unwrap_or_default()), Some(end));
+    };
+    (start, end.or(record.duration.map(|duration| start.saturating_add(duration))))
 }
 
 impl Requests {
@@ -106,48 +108,25 @@ impl Requests {
         if self.all.iter().all(|record| record.end.is_none() && record.duration.is_none()) {
             return Err(Problem::new(0, "no request has an end: expected `end`, or a duration such as `latency_ms`"));
         }
+
         let mut notes: Vec<String> = self.notes.iter().map(|note| (*note).to_owned()).collect();
         let omitting = self.preset.filter(|preset| preset.omits_unanswered);
         notes.extend(omitting.map(|preset| format!("{} leaves out requests without an answer", preset.tool)));
-        self.times.check().and_then(|()| self.later_times.check())?;
-        self.times.order_dates(&self.renaming, account)?;
-        self.later_times.order_dates(&self.renaming, account)?;
-        self.times.unit = self.unit_of_times(&mut notes)?;
-        self.later_times.unit = self.later_times.calendar_unit().unwrap_or(self.times.unit);
-        (account.tool, account.unit) = (self.preset.map(|preset| preset.tool), self.times.assumed_unit());
-        let conventions = self.conventions(&self.all, &mut notes)?;
+
+        self.settle_times(account, &mut notes)?;
+        account.tool = self.preset.map(|preset| preset.tool);
+        account.unit = self.times.assumed_unit();
+
+        let conventions = self.conventions()?;
+        self.note_conventions(&conventions, &mut notes);
         self.check_later_times()?;
-        let is_late = |request: &&Request| request.timeout.is_some() && request.duration > request.timeout;
-        let was_served = |request: &&Request| conventions.outcome(request) == Some(AttemptOutcome::Ok);
-        let unqueued = self.all.iter().filter(is_late).filter(was_served).find(|request| request.queued.is_none());
-        account.doubt = unqueued.zip(self.fields.get(&Field::Queued)).map(|(request, name)| {
-            format!("line {} was answered after its timeout, but has no `{name}`, which other lines have", request.line)
-        });
-        let all = std::mem::take(&mut self.all);
-        // `--rename normal=batch` also concerns requests without a class.
-        let names = [Arc::from("client"), Arc::from("service"), self.text("normal")];
-        let mut attempts = Vec::with_capacity(all.len() + self.unlisted);
-        for (record, other) in all.into_iter().zip(0..) {
-            let line = record.line;
-            let last = conventions.attempt(record, other, &self, &names)?;
-            if conventions.retries == RetriesShown::ByCount {
-                // Only their number is known.
-                let earlier = |number| Attempt { number, end: None, outcome: AttemptOutcome::Failed, ..last.clone() };
-                attempts.extend((1..last.number).map(|number| (earlier(number), line)));
-            }
-            attempts.push((last, line));
-        }
-        attempts.sort_by_key(|(attempt, _)| attempt.start);
-        let times = |begins: bool| {
-            let trigger = self.trigger.iter().filter(move |(is, _)| *is == begins);
-            trigger.map(|(_, time)| self.times.nanoseconds(*time))
-        };
-        let trigger = Trigger::for_faults(times(true), times(false));
-        let (attempts, lines) = attempts.into_iter().unzip();
+        account.doubt = self.doubt_about_queueing(&conventions);
+
+        let (attempts, lines) = self.take_attempts(&conventions)?.into_iter().unzip();
         Ok(RequestLog {
             attempts,
             lines,
-            trigger,
+            trigger: Trigger::for_faults(self.trigger_times(true), self.trigger_times(false)),
             other_lines: account.noise as usize,
             notes,
             retries: conventions.retries,
@@ -157,7 +136,63 @@ impl Requests {
         })
     }
 
-    fn conventions(&self, all: &[Request], notes: &mut Vec<String>) -> Result<Conventions, String> {
+    /// Decides the order of dates and the unit of plain numbers.
+    fn settle_times(&mut self, account: &mut Account, notes: &mut Vec<String>) -> Result<(), Problem> {
+        self.times.check()?;
+        self.later_times.check()?;
+
+        self.times.order_dates(&self.renaming, account)?;
+        self.later_times.order_dates(&self.renaming, account)?;
+
+        self.times.unit = self.unit_of_times(notes)?;
+        self.later_times.unit = self.later_times.calendar_unit().unwrap_or(self.times.unit);
+        Ok(())
+    }
+
+    /// Names a request that was served too late, and lacks the time in the queue that other requests have.
+    fn doubt_about_queueing(&self, conventions: &Conventions) -> Option<String> {
+        let name = self.fields.get(&Field::Queued)?;
+        let mut late =
+            self.all.iter().filter(|request| request.timeout.is_some() && request.duration > request.timeout);
+        let Request { line, .. } =
+            late.find(|request| conventions.outcome(request) == Some(AttemptOutcome::Ok) && request.queued.is_none())?;
+        Some(format!("line {line} was answered after its timeout, but has no `{name}`, which other lines have"))
+    }
+
+    /// Returns all attempts in the order of their starts, each with its line.
+    fn take_attempts(&mut self, conventions: &Conventions) -> Result<Vec<(Attempt, u32)>, String> {
+        // `--rename normal=batch` also concerns requests without a class.
+        let names = DefaultNames { caller: "client".into(), callee: "service".into(), class: self.text("normal") };
+
+        let all = std::mem::take(&mut self.all);
+        let mut attempts = Vec::with_capacity(all.len() + self.unlisted);
+        for (record, other) in all.into_iter().zip(0..) {
+            let line = record.line;
+            let last = conventions.attempt(record, other, self, &names)?;
+            if conventions.retries == RetriesShown::ByCount {
+                // Only their number is known.
+                let earlier = |number| Attempt { number, end: None, outcome: AttemptOutcome::Failed, ..last.clone() };
+                attempts.extend((1..last.number).map(|number| (earlier(number), line)));
+            }
+            attempts.push((last, line));
+        }
+
+        attempts.sort_by_key(|(attempt, _)| attempt.start);
+        Ok(attempts)
+    }
+
+    /// A time that a request states either itself, or as a delay after its start.
+    fn later_time(&self, time: Option<Timestamp>, start: u64, delay: Option<u64>) -> Option<u64> {
+        time.map(|time| self.later_times.nanoseconds(time)).or(delay.map(|delay| start.saturating_add(delay)))
+    }
+
+    /// The times at which the trigger begins, or else those at which it ends.
+    fn trigger_times(&self, begins: bool) -> impl Iterator<Item = u64> {
+        let changes = self.trigger.iter().filter(move |(is_beginning, _)| *is_beginning == begins);
+        changes.map(|(_, time)| self.times.nanoseconds(*time))
+    }
+
+    fn conventions(&self) -> Result<Conventions, String> {
         let has = |field: Field| self.fields.contains_key(&field);
         let unstated = if has(Field::Outcome) || has(Field::Status) {
             AttemptOutcome::TimedOut
@@ -166,7 +201,7 @@ impl Requests {
         } else {
             return Err("no request has an outcome: expected `outcome` or `status`".to_owned());
         };
-        let codes = || all.iter().filter_map(|record| record.status);
+
         let retries = if has(Field::Attempt) || has(Field::Retry) || self.repeat_identifiers() {
             RetriesShown::ByLine
         } else if has(Field::Attempts) || has(Field::Retries) {
@@ -174,37 +209,50 @@ impl Requests {
         } else {
             RetriesShown::No
         };
-        let counts_from_zero = all.iter().any(|record| record.number.or(record.total) == Some(0));
-        let fails = |record: &Request| {
-            [record.outcome, record.by_error].into_iter().flatten().any(|outcome| outcome != AttemptOutcome::Ok)
-        };
-        let is_code = self.fields.get(&Field::Status).is_some_and(|name| plain(name) == "code");
-        let conventions = Conventions {
-            // HTTP statuses begin at 100. A 0 alone is a success only in a `code`, and without an error beside it.
-            is_grpc: codes().max().is_some_and(|most| most <= 16 && (most > 0 || is_code && !all.iter().any(fails))),
-            unstated,
-            retries,
-            counts_from_zero: counts_from_zero && retries == RetriesShown::ByLine,
-        };
-        notes.extend(self.contradictions(all, &conventions));
-        let unknown = all.iter().filter(|record| conventions.outcome(record).is_none()).count();
+        let counts_from_zero =
+            retries == RetriesShown::ByLine && self.all.iter().any(|record| record.number.or(record.total) == Some(0));
+
+        Ok(Conventions { is_grpc: self.has_grpc_codes(), unstated, retries, counts_from_zero })
+    }
+
+    /// HTTP statuses begin at 100. A 0 alone is a success only in a `code`, and without an error beside it.
+    fn has_grpc_codes(&self) -> bool {
+        match self.greatest_status() {
+            Some(0) => {
+                let is_code = self.fields.get(&Field::Status).is_some_and(|name| plain(name) == "code");
+                let mut outcomes = self.all.iter().flat_map(|record| [record.outcome, record.by_error]).flatten();
+                is_code && outcomes.all(|outcome| outcome == AttemptOutcome::Ok)
+            }
+            Some(greatest) => greatest <= 16,
+            None => false,
+        }
+    }
+
+    fn greatest_status(&self) -> Option<u32> {
+        self.all.iter().filter_map(|record| record.status).max()
+    }
+
+    fn note_conventions(&self, conventions: &Conventions, notes: &mut Vec<String>) {
+        notes.extend(self.contradictions(&self.all, conventions));
+
+        let unknown = self.all.iter().filter(|record| conventions.outcome(record).is_none()).count();
         if unknown > 0 {
-            notes.push(match unstated {
+            notes.push(match conventions.unstated {
                 AttemptOutcome::Ok => "requests without an `error` count as successful".to_owned(),
                 _ if unknown == 1 => "1 request has no outcome, and counts as unanswered".to_owned(),
                 _ => format!("{unknown} requests have no outcome, and count as unanswered"),
             });
         }
+
         if conventions.is_grpc {
             notes.push("the statuses were read as codes of gRPC, where 0 is a success".to_owned());
-        }
-        if !conventions.is_grpc && codes().max() == Some(0) {
+        } else if self.greatest_status() == Some(0) {
             notes.push("status 0 was read as a request without an answer; for codes of gRPC, --rename the field to grpc_status".to_owned());
         }
-        if retries == RetriesShown::ByCount {
+
+        if conventions.retries == RetriesShown::ByCount {
             notes.push("each line was read as a request with all its attempts".to_owned());
         }
-        Ok(conventions)
     }
 
     /// Names the requests whose status contradicts another field.

@@ -106,60 +106,56 @@ impl Requests {
     /// Adds a request, or the beginning or end of the trigger.
     pub(crate) fn add_request(&mut self, record: &Record<'_>, tally: &mut Tally) -> Result<(), Rejection> {
         let mut fields = self.lexicon.fields(record);
-        // nginx's `$request` is a line such as `GET /cart HTTP/1.1`, and that of load generators a name such as `login`.
-        let is_name = |text: &str| text.contains([' ', '/']) || text.len() > 3 && !text.contains(char::is_numeric);
-        let is_line = |found: &Found<'_, Field>| found.named.name == "request" && is_name(&found.text);
-        let may_be_object =
-            |field| matches!(field, Field::Error | Field::Start | Field::End | Field::Time | Field::Duration);
-        fields.ignore(|found| found.cell().is_nested() && !may_be_object(found.field) || is_line(found));
+        fields.ignore(is_foreign);
         if let Some(trigger) = fields.get(Field::Trigger) {
             return Ok(self.add_trigger(trigger, &fields)?);
         }
-        is_request(
-            &fields,
-            &self.renaming,
-            record.fields.iter().any(|field| matches!(&*field.name, "msg" | "message")),
-        )?;
+
+        let is_message = record.fields.iter().any(|field| matches!(&*field.name, "msg" | "message"));
+        is_request(&fields, &self.renaming, is_message)?;
         fields.are_distinct()?;
+
         let mut request = Request { line: record.line, ..Request::default() };
         self.read_outcome(&fields, &mut request)?;
         self.read_times(&fields, &mut request)?;
-        let count = |field, most: u64| {
-            let count = |found: &Found<'_, Field>| {
-                let count = found.count().ok_or_else(|| found.wrong("a whole number"))?;
-                if count > most { Err(found.wrong("at most 1000 attempts for a request")) } else { Ok(count as u32) }
-            };
-            fields.get(field).map(count).transpose()
-        };
-        let [attempts, retries] = [count(Field::Attempts, MAX_ATTEMPTS)?, count(Field::Retries, MAX_ATTEMPTS)?];
-        let [attempt, retry] = [count(Field::Attempt, 1 << 31)?, count(Field::Retry, 1 << 31)?];
-        request.total = attempts.or(retries.map(|retries| retries + 1));
-        request.number = attempt.or(retry.map(|retry| retry + 1));
-        [request.class, request.caller, request.callee] = [Field::Class, Field::Caller, Field::Callee]
-            .map(|field| fields.get(field).map(|found| self.text(&found.text)));
-        // A trace passes through several services. If they shared one caller, their lines would look like retries.
-        if let Some(service) =
-            fields.get(Field::Callee).filter(|found| request.caller.is_none() && plain(&found.named.name) == "service")
-        {
-            request.caller = Some(self.text(&format!("client of {}", self.renaming.of(&service.text))));
-            self.names_services = true;
-        }
-        let next = self.ids.len() as u64;
-        request.id = fields
-            .get(Field::Request)
-            .filter(|found| found.text != "-")
-            .map(|found| *self.ids.entry_ref(&*found.text).or_insert(next));
-        // A log with a field `error` records errors, even if none occurred.
-        for found in fields.known.iter().filter(|found| !found.text.is_empty() || found.field == Field::Error) {
-            let is_length = found.field == Field::Deadline && request.deadline.is_none();
-            self.fields
-                .entry(if is_length { Field::Timeout } else { found.field })
-                .or_insert_with(|| found.name().to_owned());
-        }
+        read_attempts(&fields, &mut request)?;
+        self.read_names(&fields, &mut request);
+
+        self.remember_fields(&fields, &request);
         self.unlisted += request.total.map_or(0, |total| total.saturating_sub(1) as usize);
         self.all.push(request);
         fields.account(tally);
         Ok(())
+    }
+
+    /// Reads the class, the caller, the callee and the identifier.
+    fn read_names(&mut self, fields: &Fields<'_, Field>, request: &mut Request) {
+        request.class = fields.get(Field::Class).map(|found| self.text(&found.text));
+        request.caller = fields.get(Field::Caller).map(|found| self.text(&found.text));
+        request.callee = fields.get(Field::Callee).map(|found| self.text(&found.text));
+
+        // A trace passes through several services. If they shared one caller, their lines would look like retries.
+        if request.caller.is_none()
+            && let Some(service) = fields.get(Field::Callee)
+            && plain(&service.named.name) == "service"
+        {
+            request.caller = Some(self.text(&format!("client of {}", self.renaming.of(&service.text))));
+            self.names_services = true;
+        }
+
+        if let Some(id) = fields.get(Field::Request).filter(|found| found.text != "-") {
+            let next = self.ids.len() as u64;
+            request.id = Some(*self.ids.entry_ref(&*id.text).or_insert(next));
+        }
+    }
+
+    fn remember_fields(&mut self, fields: &Fields<'_, Field>, request: &Request) {
+        // A log with a field `error` records errors, even if none occurred.
+        for found in fields.known.iter().filter(|found| !found.text.is_empty() || found.field == Field::Error) {
+            let is_length = found.field == Field::Deadline && request.deadline.is_none();
+            let field = if is_length { Field::Timeout } else { found.field };
+            self.fields.entry(field).or_insert_with(|| found.name().to_owned());
+        }
     }
 
     fn add_trigger(&mut self, trigger: &Found<'_, Field>, fields: &Fields<'_, Field>) -> Result<(), Problem> {
@@ -251,30 +247,69 @@ impl Requests {
     }
 }
 
+/// True if the name of a field is known, but its content shows that it means something else.
+fn is_foreign(found: &Found<'_, Field>) -> bool {
+    let may_be_object = matches!(found.field, Field::Error | Field::Start | Field::End | Field::Time | Field::Duration);
+    if found.cell().is_nested() && !may_be_object {
+        return true;
+    }
+
+    // nginx's `$request` is a line such as `GET /cart HTTP/1.1`, and that of load generators a name such as `login`.
+    let text = &found.text;
+    found.named.name == "request" && (text.contains([' ', '/']) || text.len() > 3 && !text.contains(char::is_numeric))
+}
+
+fn read_attempts(fields: &Fields<'_, Field>, request: &mut Request) -> Result<(), Problem> {
+    let attempts = count_in(fields, Field::Attempts, MAX_ATTEMPTS)?;
+    let retries = count_in(fields, Field::Retries, MAX_ATTEMPTS)?;
+    request.total = attempts.or(retries.map(|retries| retries + 1));
+
+    let attempt = count_in(fields, Field::Attempt, 1 << 31)?;
+    let retry = count_in(fields, Field::Retry, 1 << 31)?;
+    request.number = attempt.or(retry.map(|retry| retry + 1));
+    Ok(())
+}
+
+fn count_in(fields: &Fields<'_, Field>, field: Field, max: u64) -> Result<Option<u32>, Problem> {
+    let Some(found) = fields.get(field) else { return Ok(None) };
+    match found.count() {
+        None => Err(found.wrong("a whole number")),
+        Some(count) if count > max => Err(found.wrong("at most 1000 attempts for a request")),
+        Some(count) => Ok(Some(count as u32)),
+    }
+}
+
 /// Rejects a record that is no request. A message has a time, too, and may report an error or name a request.
 fn is_request(fields: &Fields<'_, Field>, renaming: &Renaming, is_message: bool) -> Result<(), Rejection> {
-    let gets = |wanted: &[Field]| wanted.iter().any(|field| fields.get(*field).is_some());
-    let has = |wanted: &[Field]| wanted.iter().any(|field| fields.has(*field));
-    let is_outcome = |found: &Found<'_, Field>| {
-        outcome::code_in(&found.text).is_some()
-            || outcome::of_word(renaming.of(&found.text)).is_some() && !(is_message && found.text == "info")
-    };
-    let is_timed = has(&[Field::Start, Field::End, Field::Duration]);
-    let has_outcome = fields.all(Field::Outcome).chain(fields.all(Field::Status)).any(is_outcome);
+    let has_any = |wanted: &[Field]| wanted.iter().any(|field| fields.get(*field).is_some());
     let is_request =
-        has_outcome || gets(&[Field::Start]) || is_timed && has(&[Field::Outcome, Field::Status, Field::Error]);
-    let problem = match (is_request, gets(&[Field::Start, Field::End, Field::Time])) {
-        (true, true) => return Ok(()),
-        (true, false) if fields.known.len() > 1 || fields.is_all_known() => {
-            "found a request without a time: expected `start`, `end` or `time`"
-        }
-        (false, true) if gets(&[Field::Outcome, Field::Status]) && (gets(&[Field::Outcome]) || !is_message) => {
-            "found an unknown outcome: expected ok, failed, timed-out or refused"
-        }
-        _ if gets(&[Field::End, Field::Duration, Field::Attempt]) => {
-            "found a request without an outcome: expected `outcome` or `status`"
-        }
-        _ => return Err(Rejection::Noise),
+        has_known_outcome(fields, renaming, is_message) || has_any(&[Field::Start]) || has_names_of_request(fields);
+    let has_time = has_any(&[Field::Start, Field::End, Field::Time]);
+    if is_request && has_time {
+        return Ok(());
+    }
+
+    let problem = if is_request && (fields.known.len() > 1 || fields.is_all_known()) {
+        "found a request without a time: expected `start`, `end` or `time`"
+    } else if has_time && (has_any(&[Field::Outcome]) || has_any(&[Field::Status]) && !is_message) {
+        "found an unknown outcome: expected ok, failed, timed-out or refused"
+    } else if has_any(&[Field::End, Field::Duration, Field::Attempt]) {
+        "found a request without an outcome: expected `outcome` or `status`"
+    } else {
+        return Err(Rejection::Noise);
     };
     Err(Rejection::Partial(Problem::new(0, format_args!("{problem}; --rename OLD=NEW translates names"))))
+}
+
+fn has_known_outcome(fields: &Fields<'_, Field>, renaming: &Renaming, is_message: bool) -> bool {
+    fields.all(Field::Outcome).chain(fields.all(Field::Status)).any(|found| {
+        let is_level = is_message && found.text == "info";
+        outcome::code_in(&found.text).is_some() || outcome::of_word(renaming.of(&found.text)).is_some() && !is_level
+    })
+}
+
+/// True if a record has a field for its timing and one for its outcome, even if they are empty.
+fn has_names_of_request(fields: &Fields<'_, Field>) -> bool {
+    [Field::Start, Field::End, Field::Duration].into_iter().any(|field| fields.has(field))
+        && [Field::Outcome, Field::Status, Field::Error].into_iter().any(|field| fields.has(field))
 }

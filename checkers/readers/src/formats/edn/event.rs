@@ -6,11 +6,11 @@ use shakedown_history::{EventType, Item, Value};
 
 use super::super::batch::Batch;
 use super::super::batched::{BatchedEvent, BatchedValue, Lists, ParsedProcess, function_of, node_of};
-use super::super::names::Names;
+use super::super::names::{Name, Names};
 use super::super::rebalances::with_rebalances;
 use crate::edn::number::number;
 use crate::edn::token::{Bracket, Token};
-use crate::edn::value::{Depth, Forms, unescape};
+use crate::edn::value::{Depth, Forms, Placed, unescape};
 use crate::problem::Problem;
 use crate::records::{Cell, Record, Rejection, moment};
 
@@ -47,6 +47,68 @@ impl Field {
             _ => return None,
         })
     }
+}
+
+/// The contents of the fields of an event, as far as they have been read.
+#[derive(Default)]
+struct Contents {
+    index: Option<u64>,
+    time: Option<u64>,
+    in_seconds: bool,
+    process: Option<ParsedProcess>,
+    event_type: Option<EventType>,
+    function: Option<Name>,
+    key: Option<Value>,
+    value: Option<BatchedValue>,
+    /// The offset of the value, if its tag says that it is `[key value]`.
+    tuple_at: Option<usize>,
+    error: Option<Box<Value>>,
+    is_final: bool,
+    node: Option<u16>,
+    rebalances: Option<Value>,
+}
+
+impl Contents {
+    fn into_event(self, begin: usize, Batch { names, lists, .. }: &mut Batch) -> Result<BatchedEvent, Problem> {
+        let mut value = self.value.unwrap_or(BatchedValue::Nil);
+        if let Some(log) = self.rebalances {
+            let shown = lists.item(value).to_value();
+            value = lists.take(with_rebalances(shown, &log));
+        }
+
+        let mut key = self.key;
+        if key.is_none()
+            && let Some(at) = self.tuple_at
+        {
+            let Some((tuple_key, tuple_value)) = lists.item(value).as_pair() else {
+                let found = lists.item(value).to_value().kind();
+                return Err(Problem::new(at, format!("found {found} as an independent tuple: expected [key value]")));
+            };
+            key = Some(tuple_key.to_value());
+            value = lists.take(tuple_value.to_value());
+        }
+
+        let event_type = self.event_type.ok_or_else(|| no_event(begin, "no :type"))?;
+        let function = self.function.or_else(|| function_of(lists.item(value)).map(|name| names.id_of(name)));
+        Ok(BatchedEvent {
+            at: begin as u32,
+            index: self.index,
+            time: self.time,
+            in_seconds: self.in_seconds,
+            process: self.process.unwrap_or(ParsedProcess::Missing),
+            event_type,
+            function: function.ok_or_else(|| no_event(begin, "no :f"))?,
+            key: key.map(|key| lists.take(key)),
+            value,
+            error: self.error,
+            is_final: self.is_final,
+            node: self.node,
+        })
+    }
+}
+
+fn no_event(at: usize, found: &str) -> Problem {
+    Problem::new(at, format_args!("found {found}: expected a map with :process, :type and :f"))
 }
 
 /// Reads an event that ends a line of a log, after any prefix.
@@ -120,114 +182,99 @@ impl<'a> Forms<'a> {
                 Ok(None)
             }
             Err(Rejection::Wrong(problem) | Rejection::Partial(problem)) => Err(problem.shifted(begin)),
-            Err(_) => Err(Problem::new(begin, "found no event: expected a map with :process, :type and :f")),
+            Err(_) => Err(no_event(begin, "no event")),
         }
     }
 
     /// Reads an event as Jepsen defines it. Its further fields are remarks.
     fn jepsens_event(&mut self, begin: usize, token: Token<'a>, batch: &mut Batch) -> Result<BatchedEvent, Problem> {
-        let Batch { names, nodes, lists, decoder, .. } = batch;
-        let mut depth = Depth::TOP;
-        let (mut at, mut token) = (begin, token);
-        while let Token::Tag(_) = token {
-            depth = depth.inside(at)?;
-            (at, token) = self.first_token(depth)?;
-        }
-        if token != Token::Open(Bracket::Curly) {
-            let found = token.kind();
-            return Err(Problem::new(at, format_args!("found {found}: expected a map with :process, :type and :f")));
-        }
-        let (mut index, mut time, mut process, mut event_type) = (None, None, None, None);
-        let (mut function, mut key, mut value, mut error) = (None, None, None, None);
-        let (mut tuple, mut in_seconds, mut is_final, mut rebalances) = (None, false, false, None);
-        let (mut node, mut known) = (None, 0_u16);
-        while let Some((key_at, name)) = self.item(Bracket::Curly, depth)? {
-            let field = match name {
-                Token::Keyword(name) | Token::Symbol(name) | Token::String(name) => Field::named(name),
+        let depth = self.enter_map(begin, token)?;
+
+        let mut contents = Contents::default();
+        let mut seen_fields = 0_u16;
+        while let Some((key_at, key)) = self.item(Bracket::Curly, depth)? {
+            let name = match key {
+                Token::Keyword(name) | Token::Symbol(name) | Token::String(name) => Some(name),
                 _ => {
-                    self.skip(key_at, name, depth)?;
+                    self.skip(key_at, key, depth)?;
                     None
                 }
             };
             let (at, token) = self.value_of_key(depth)?;
-            let Some(field) = field else {
+            let Some(field) = name.and_then(Field::named) else {
                 self.skip(at, token, depth)?;
-                if let Token::Keyword(name) | Token::Symbol(name) | Token::String(name) = name {
-                    decoder.proposer.survey.list(name, begin);
+                if let Some(name) = name {
+                    batch.decoder.proposer.survey.list(name, begin);
                 }
                 continue;
             };
-            if known & (1 << field as u8) != 0 {
+
+            let bit = 1 << field as u8;
+            if seen_fields & bit != 0 {
                 let name = self.tokens.text(key_at, at).trim_end();
                 return Err(Problem::new(key_at, format_args!("found {name} twice in an event: expected it once")));
             }
-            known |= 1 << field as u8;
-            match field {
-                Field::Index => index = counted(at, token, ":index")?,
-                Field::Time => {
-                    time = counted(at, token, TIME)?;
-                    in_seconds = matches!(token, Token::Number(seconds) if seconds.contains('.'));
-                }
-                Field::Process | Field::F if token == Token::Nil => {}
-                Field::Process => process = Some(self.process(at, token, names)?),
-                Field::Type => event_type = Some(self.event_type(at, token)?),
-                Field::F => match name_of(at, token)? {
-                    Some(name) => function = Some(names.id_of(&name)),
-                    // Composed nemeses have a vector as their function, such as `[:storage :start]`.
-                    None if token == Token::Open(Bracket::Square) => {
-                        function = Some(names.id_of(&self.value(at, token, depth)?.to_string()));
-                    }
-                    None => {
-                        let found = token.kind();
-                        return Err(Problem::new(at, format_args!("found {found} as :f: expected a keyword")));
-                    }
-                },
-                Field::Key => key = Some(self.value(at, token, depth)?),
-                Field::Value => {
-                    tuple = matches!(token, Token::Tag(tag) if TUPLES.contains(&tag)).then_some(at);
-                    value = Some(self.batched(at, token, depth, lists)?);
-                }
-                Field::Error => error = Some(Box::new(self.value(at, token, depth)?)),
-                Field::Rebalances => rebalances = Some(self.value(at, token, depth)?),
-                Field::Node => {
-                    let name = self.value(at, token, depth)?;
-                    node = Item::from_plain(&name).and_then(|name| node_of(name, nodes));
-                }
-                Field::Final => is_final = self.value(at, token, depth)? == Value::Bool(true),
+            seen_fields |= bit;
+            self.read_field(field, (at, token), depth, &mut contents, batch)?;
+        }
+
+        contents.into_event(begin, batch)
+    }
+
+    /// Skips any tags before the map of an event, and returns the depth that they leave.
+    fn enter_map(&mut self, mut at: usize, mut token: Token<'a>) -> Result<Depth, Problem> {
+        let mut depth = Depth::TOP;
+        while let Token::Tag(_) = token {
+            depth = depth.inside(at)?;
+            (at, token) = self.first_token(depth)?;
+        }
+        if token == Token::Open(Bracket::Curly) { Ok(depth) } else { Err(no_event(at, token.kind())) }
+    }
+
+    #[inline]
+    fn read_field(
+        &mut self,
+        field: Field,
+        (at, token): Placed<'a>,
+        depth: Depth,
+        contents: &mut Contents,
+        batch: &mut Batch,
+    ) -> Result<(), Problem> {
+        match field {
+            Field::Index => contents.index = counted(at, token, ":index")?,
+            Field::Time => {
+                contents.time = counted(at, token, TIME)?;
+                contents.in_seconds = matches!(token, Token::Number(seconds) if seconds.contains('.'));
             }
+            Field::Process | Field::F if token == Token::Nil => {}
+            Field::Process => contents.process = Some(self.process(at, token, &mut batch.names)?),
+            Field::Type => contents.event_type = Some(self.event_type(at, token)?),
+            Field::F => contents.function = Some(self.function(at, token, depth, &mut batch.names)?),
+            Field::Key => contents.key = Some(self.value(at, token, depth)?),
+            Field::Value => {
+                contents.tuple_at = matches!(token, Token::Tag(tag) if TUPLES.contains(&tag)).then_some(at);
+                contents.value = Some(self.batched(at, token, depth, &mut batch.lists)?);
+            }
+            Field::Error => contents.error = Some(Box::new(self.value(at, token, depth)?)),
+            Field::Rebalances => contents.rebalances = Some(self.value(at, token, depth)?),
+            Field::Node => {
+                let name = self.value(at, token, depth)?;
+                contents.node = Item::from_plain(&name).and_then(|name| node_of(name, &mut batch.nodes));
+            }
+            Field::Final => contents.is_final = self.value(at, token, depth)? == Value::Bool(true),
         }
-        let mut value = value.unwrap_or(BatchedValue::Nil);
-        if let Some(log) = rebalances {
-            let shown = lists.item(value).to_value();
-            value = lists.take(with_rebalances(shown, &log));
+        Ok(())
+    }
+
+    fn function(&mut self, at: usize, token: Token<'a>, depth: Depth, names: &mut Names) -> Result<Name, Problem> {
+        match name_of(at, token)? {
+            Some(name) => Ok(names.id_of(&name)),
+            // Composed nemeses have a vector as their function, such as `[:storage :start]`.
+            None if token == Token::Open(Bracket::Square) => {
+                Ok(names.id_of(&self.value(at, token, depth)?.to_string()))
+            }
+            None => Err(Problem::new(at, format_args!("found {} as :f: expected a keyword", token.kind()))),
         }
-        if let Some(at) = tuple.filter(|_| key.is_none()) {
-            let Some((tuple_key, tuple_value)) = lists.item(value).as_pair() else {
-                let found = lists.item(value).to_value().kind();
-                let problem = format_args!("found {found} as an independent tuple: expected [key value]").to_string();
-                return Err(Problem::new(at, problem));
-            };
-            let tuple_value = tuple_value.to_value();
-            (key, value) = (Some(tuple_key.to_value()), lists.take(tuple_value));
-        }
-        let missing =
-            |name| Problem::new(begin, format_args!("found no {name}: expected a map with :process, :type and :f"));
-        Ok(BatchedEvent {
-            at: begin as u32,
-            index,
-            time,
-            in_seconds,
-            process: process.unwrap_or(ParsedProcess::Missing),
-            event_type: event_type.ok_or_else(|| missing(":type"))?,
-            function: function
-                .or_else(|| function_of(lists.item(value)).map(|name| names.id_of(name)))
-                .ok_or_else(|| missing(":f"))?,
-            key: key.map(|key| lists.take(key)),
-            value,
-            error,
-            is_final,
-            node,
-        })
     }
 
     fn process(&mut self, at: usize, token: Token<'a>, names: &mut Names) -> Result<ParsedProcess, Problem> {

@@ -23,43 +23,53 @@ pub(super) fn words(line: &str, blanks: usize) -> Vec<(usize, &str)> {
 
 /// The cells of a row. Each overlaps the name of its column, which begins and ends at these `spans`.
 pub(super) fn cells(spans: &[(usize, usize)], line: &str) -> Result<Vec<String>, Problem> {
-    let mut cells = vec![String::new(); spans.len()];
+    // Names with single blanks between them say nothing about where their cells stand.
     if spans.windows(2).all(|pair| pair[1].0 == pair[0].1 + 1) {
-        let words = words(line, 1);
-        if words.len() == cells.len() || words.is_empty() {
-            return Ok(words.into_iter().map(|(_, word)| word.to_owned()).collect());
-        }
-        let (found, expected) = (words.len(), cells.len());
-        let problem = format!(
-            "found {found} words in a table of {expected} columns: expected a word in each column, or commas between \
-                 the columns"
-        );
-        return Err(Problem::new(0, problem));
+        return word_per_column(spans.len(), line);
     }
-    let column_at = |begin: usize, text: &str| {
-        let end = begin + text.chars().count();
-        let mut touched = (0..spans.len()).filter(|at| spans[*at].0 < end && begin < spans[*at].1);
-        (touched.next(), touched.next().is_some())
-    };
+
+    let mut cells = vec![String::new(); spans.len()];
     for (n, (begin, text)) in words(line, 2).into_iter().enumerate() {
-        match column_at(begin, text) {
-            (Some(column), false) if cells[column].is_empty() => cells[column] = text.to_owned(),
-            // Data frames number their rows.
-            (None, _) if n == 0 && text.bytes().all(|byte| byte.is_ascii_digit()) => {}
-            (None, _) | (_, false) => {
-                let problem = format_args!("found `{text}` between the columns: expected it below a column's name");
-                return Err(Problem::new(0, problem));
-            }
+        let mut columns = columns_above(spans, begin, text);
+        match (columns.next(), columns.next()) {
+            (Some(column), None) if cells[column].is_empty() => cells[column] = text.to_owned(),
             // Only one blank separates these cells.
-            (Some(first), true) => {
-                let mut column = first;
+            (Some(mut column), Some(_)) => {
                 for (within, word) in words(text, 1) {
-                    column = column_at(begin + within, word).0.unwrap_or(column);
-                    let cell = &mut cells[column];
-                    *cell = if cell.is_empty() { word.to_owned() } else { format!("{cell} {word}") };
+                    column = columns_above(spans, begin + within, word).next().unwrap_or(column);
+                    append_word(&mut cells[column], word);
                 }
             }
+            // Data frames number their rows.
+            (None, _) if n == 0 && text.bytes().all(|byte| byte.is_ascii_digit()) => {}
+            _ => return Err(format!("found `{text}` between the columns: expected it below a column's name").into()),
         }
     }
     Ok(cells)
+}
+
+fn word_per_column(columns: usize, line: &str) -> Result<Vec<String>, Problem> {
+    let words = words(line, 1);
+    let found = words.len();
+    if found != columns && found != 0 {
+        let problem = format!(
+            "found {found} words in a table of {columns} columns: expected a word in each column, or commas between \
+             the columns"
+        );
+        return Err(problem.into());
+    }
+    Ok(words.into_iter().map(|(_, word)| word.to_owned()).collect())
+}
+
+/// The columns whose names overlap a text that has `begin` characters before it.
+fn columns_above(spans: &[(usize, usize)], begin: usize, text: &str) -> impl Iterator<Item = usize> {
+    let end = begin + text.chars().count();
+    (0..spans.len()).filter(move |at| spans[*at].0 < end && begin < spans[*at].1)
+}
+
+fn append_word(cell: &mut String, word: &str) {
+    if !cell.is_empty() {
+        cell.push(' ');
+    }
+    cell.push_str(word);
 }
