@@ -21,7 +21,7 @@
 use rustc_hash::FxHashMap;
 
 use super::compile::Compiled;
-use super::execution::{Execution, NEIGHBOURS, Part};
+use super::execution::{Execution, NEIGHBOURS, Part, ReadsFrom};
 use super::explain::Explainer;
 use super::limits::{Exhausted, Limits, Progress};
 use super::sessions::{NONE, Sessions};
@@ -61,6 +61,32 @@ impl Conflict {
         self.rows.sort_unstable();
         self.rows.dedup();
         self
+    }
+
+    fn applies_to(&self, chosen: &[u32]) -> bool {
+        self.decisions.iter().all(|&(choice, by)| chosen[choice] == by)
+    }
+}
+
+/// The state of a search, which a restart discards.
+struct SearchState {
+    /// The current writer of each choice.
+    chosen: Vec<u32>,
+    /// For each choice: the writers that it cannot have, with the reasons.
+    ruled_out: FxHashMap<usize, Vec<(u32, Conflict)>>,
+    known: Vec<Conflict>,
+    /// The rows of the last conflict, and the writers that were chosen to resolve it.
+    recent: Vec<u32>,
+    /// True if the operations near `recent` are checked before the whole history.
+    looks_near: bool,
+}
+
+impl SearchState {
+    /// Starts with the likeliest writer of each read.
+    fn new(reads_from: &ReadsFrom, looks_near: bool) -> SearchState {
+        let choices = 0..reads_from.choices().len();
+        let chosen = choices.map(|choice| reads_from.candidates(choice).next().unwrap_or(NONE)).collect();
+        SearchState { chosen, ruled_out: FxHashMap::default(), known: Vec::new(), recent: Vec::new(), looks_near }
     }
 }
 
@@ -117,48 +143,56 @@ impl ChoiceSearch<'_> {
         refutations: &mut Vec<Refutation>,
     ) -> Result<Option<Vec<u32>>, Exhausted> {
         let reads_from = &self.compiled.reads_from;
-        let choices = reads_from.choices().len();
-        let likeliest = || (0..choices).map(|choice| reads_from.candidates(choice).next().unwrap_or(NONE)).collect();
-        let mut chosen: Vec<u32> = likeliest();
-        let mut ruled_out: FxHashMap<usize, Vec<(u32, Conflict)>> = FxHashMap::default();
-        let mut known: Vec<Conflict> = Vec::new();
-        let mut progress = limits.start_phase("matching reads of repeated values with writes", choices);
-        let mut configurations = 0;
-        // The rows of the last conflict, and the writers that were chosen to resolve it.
-        let mut recent: Vec<u32> = Vec::new();
         let part = only.map_or(Part::Whole, Part::Only);
-        let mut looks_near = only.is_none() && self.history.len() > 8 * NEIGHBOURS;
+        let looks_near = only.is_none() && self.history.len() > 8 * NEIGHBOURS;
+        let mut state = SearchState::new(reads_from, looks_near);
+        let mut progress = limits.start_phase("matching reads of repeated values with writes", state.chosen.len());
+        let mut configurations = 0;
         loop {
-            if looks_near && known.len() == MAX_NEAR {
-                (looks_near, chosen, ruled_out, known) = (false, likeliest(), FxHashMap::default(), Vec::new());
+            if state.looks_near && state.known.len() == MAX_NEAR {
+                state = SearchState::new(reads_from, false);
                 refutations.clear();
             }
-            let applies = |conflict: &&Conflict| conflict.decisions.iter().all(|&(choice, by)| chosen[choice] == by);
-            let (conflict, judged) = match known.iter().find(applies) {
-                Some(known) => (known.clone(), 1),
-                None => {
-                    let near = looks_near.then(|| self.judge_near(&chosen, &recent, refutations)).flatten();
-                    let (conflict, judged) = match near {
-                        Some(near) => near,
-                        None => match self.judge(&chosen, part, limits, refutations)? {
-                            (Some(conflict), judged) => (conflict, judged),
-                            (None, _) => return Ok(None),
-                        },
-                    };
-                    known.push(conflict.clone());
-                    (conflict, judged)
-                }
+
+            let Some((conflict, judged)) = self.next_conflict(&mut state, part, limits, refutations)? else {
+                return Ok(None);
             };
-            configurations += judged as u64 + known.len() as u64;
+            configurations += judged as u64 + state.known.len() as u64;
             progress.check_configurations(configurations)?;
             progress.pause()?;
+
             let decisions = conflict.decisions.clone();
-            recent.clone_from(&conflict.rows);
-            if let Some(rows) = self.revise(conflict, &mut chosen, &mut ruled_out, &mut progress) {
+            state.recent.clone_from(&conflict.rows);
+            if let Some(rows) = self.revise(conflict, &mut state.chosen, &mut state.ruled_out, &mut progress) {
                 return Ok(Some(rows));
             }
-            recent.extend(decisions.iter().map(|&(choice, _)| chosen[choice]).filter(|&by| by != NONE));
+            state.recent.extend(decisions.iter().map(|&(choice, _)| state.chosen[choice]).filter(|&by| by != NONE));
         }
+    }
+
+    /// Returns a conflict among the current choices and its cost for the budget, or `None` if they satisfy the level.
+    /// The cheapest place is tried first: the known conflicts, the operations near the last one, then all of `part`.
+    fn next_conflict(
+        &self,
+        state: &mut SearchState,
+        part: Part<'_>,
+        limits: &Limits,
+        refutations: &mut Vec<Refutation>,
+    ) -> Result<Option<(Conflict, usize)>, Exhausted> {
+        if let Some(known) = state.known.iter().find(|conflict| conflict.applies_to(&state.chosen)) {
+            return Ok(Some((known.clone(), 1)));
+        }
+
+        if state.looks_near
+            && let Some((conflict, judged)) = self.judge_near(&state.chosen, &state.recent, refutations)
+        {
+            state.known.push(conflict.clone());
+            return Ok(Some((conflict, judged)));
+        }
+
+        let (Some(conflict), judged) = self.judge(&state.chosen, part, limits, refutations)? else { return Ok(None) };
+        state.known.push(conflict.clone());
+        Ok(Some((conflict, judged)))
     }
 
     /// Resolves a conflict: rules out its last choice, and chooses the next candidate. If there is none, continues with the

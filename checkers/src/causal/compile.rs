@@ -50,12 +50,11 @@ pub(super) fn compile(
     let initial = accesses.id_of(history, initial);
     let writers = Writers::new(history, &accesses, initial);
     let matcher = Matcher { history, initial, accesses: &accesses, writers: &writers };
-    let read = match matcher.compile(limits) {
-        Ok(read) => read,
+    let Matches { reads, direct, .. } = match matcher.compile(limits) {
+        Ok(matches) => matches,
         Err(over) => return Ok(Err(over)),
     };
     drop(writers);
-    let (reads, direct) = read;
     let keys = accesses.keys.clone();
     Ok(Ok(Compiled { reads_from: ReadsFrom::new(history, accesses, reads), direct, initial, keys }))
 }
@@ -66,8 +65,32 @@ enum Source {
     Initial,
     /// One of several writers, or the initial value.
     Several,
-    /// No source: the read is not judged, or it is an anomaly by itself.
-    Nothing,
+    /// The result of the read was not recorded, so it is not judged.
+    Unrecorded,
+    Flawed(Flaw),
+}
+
+/// The reason why no order can explain a read.
+enum Flaw {
+    NeverWritten,
+    /// With the row of the writer.
+    FailedWrite(u32),
+    /// With the row of the writer.
+    IntermediateWrite(u32),
+    /// Only a `cas` that cannot have happened would have written the value.
+    ImpossibleWrite,
+    OwnLaterWrite,
+    MissedOwnWrite,
+}
+
+/// The reads that have been matched so far.
+#[derive(Default)]
+struct Matches {
+    reads: Reads,
+    /// Reads that no order can explain.
+    direct: Vec<Anomaly>,
+    /// For each key and value with several writers: their index in [`Reads::lists`].
+    list_by_version: FxHashMap<(u32, u32), u32>,
 }
 
 struct Matcher<'a> {
@@ -78,60 +101,69 @@ struct Matcher<'a> {
 }
 
 impl Matcher<'_> {
-    fn compile(&self, limits: &Limits) -> Result<(Reads, Vec<Anomaly>), Exhausted> {
-        let (history, accesses) = (self.history, self.accesses);
-        let mut direct = Vec::new();
-        let mut reads = Reads { starts: vec![0], ..Reads::default() };
-        let mut list_of: FxHashMap<(u32, u32), u32> = FxHashMap::default();
-        let mut progress = limits.start_phase("matching reads with writes", history.len());
-        for operation in history.operations() {
+    fn compile(&self, limits: &Limits) -> Result<Matches, Exhausted> {
+        let mut matches = Matches::default();
+        matches.reads.starts.push(0);
+
+        let mut progress = limits.start_phase("matching reads with writes", self.history.len());
+        for operation in self.history.operations() {
             progress.step()?;
-            let row = operation.id().0;
-            let is_known = match operation.outcome() {
-                Outcome::Ok => true,
-                Outcome::Info => operation.function() == "cas" && !self.writers.is_impossible(row),
-                Outcome::Fail => false,
-            };
-            for access in accesses.row(row).iter().filter(|_| is_known) {
-                match access.kind {
-                    Kind::Write | Kind::Momentary => continue,
-                    Kind::Own { value } => {
-                        if value != access.value && direct.len() < MAX_REPORTED {
-                            let what = "which differs from its own last write";
-                            direct.push(self.internal(operation, *access, what));
-                        }
-                        continue;
-                    }
-                    Kind::Read => {}
+            if self.has_known_reads(operation) {
+                for &access in self.accesses.row(operation.id().0) {
+                    self.match_access(operation, access, &mut matches);
                 }
-                let source = match self.source_of(operation, *access, &mut direct) {
-                    Source::Row(source) => source,
-                    Source::Initial => NONE,
-                    Source::Nothing => continue,
-                    Source::Several => {
-                        let list = *list_of.entry((access.key, access.value)).or_insert_with(|| {
-                            reads.lists.push(self.candidates(*access));
-                            reads.lists.len() as u32 - 1
-                        });
-                        let own = Writers::moment(history, row);
-                        let below = |&writer: &u32| Writers::moment(history, writer) < own;
-                        let choice = Choice {
-                            read: reads.all.len() as u32,
-                            row,
-                            list,
-                            nearest: reads.lists[list as usize].partition_point(below) as u32,
-                            or_initial: access.value == self.initial,
-                        };
-                        let first = choice.candidates(&reads.lists).next().unwrap_or(NONE);
-                        reads.choices.push(choice);
-                        first
-                    }
-                };
-                reads.all.push(Read { key: access.key, source });
             }
-            reads.starts.push(reads.all.len() as u32);
+            matches.reads.starts.push(matches.reads.all.len() as u32);
         }
-        Ok((reads, direct))
+        Ok(matches)
+    }
+
+    fn has_known_reads(&self, operation: Operation<'_>) -> bool {
+        match operation.outcome() {
+            Outcome::Ok => true,
+            // If a `cas` happened, it saw the value that it expected.
+            Outcome::Info => operation.function() == "cas" && !self.writers.is_impossible(operation.id().0),
+            Outcome::Fail => false,
+        }
+    }
+
+    fn match_access(&self, operation: Operation<'_>, access: Access, matches: &mut Matches) {
+        let source = match access.kind {
+            Kind::Read => self.source_of(operation, access),
+            Kind::Own { value } if value != access.value => Source::Flawed(Flaw::MissedOwnWrite),
+            Kind::Own { .. } | Kind::Write | Kind::Momentary => return,
+        };
+
+        let source = match source {
+            Source::Row(writer) => writer,
+            Source::Initial => NONE,
+            Source::Several => self.add_choice(operation.id().0, access, matches),
+            Source::Unrecorded => return,
+            Source::Flawed(flaw) => {
+                if matches.direct.len() < MAX_REPORTED {
+                    matches.direct.push(self.anomaly(operation, access, flaw));
+                }
+                return;
+            }
+        };
+        matches.reads.all.push(Read { key: access.key, source });
+    }
+
+    /// Records that the next read has several possible sources, and returns the likeliest one.
+    fn add_choice(&self, row: u32, access: Access, Matches { reads, list_by_version, .. }: &mut Matches) -> u32 {
+        let list = *list_by_version.entry((access.key, access.value)).or_insert_with(|| {
+            reads.lists.push(self.candidates(access));
+            reads.lists.len() as u32 - 1
+        });
+
+        let read_at = Writers::moment(self.history, row);
+        let writers = &reads.lists[list as usize];
+        let nearest = writers.partition_point(|&writer| Writers::moment(self.history, writer) < read_at) as u32;
+        let or_initial = access.value == self.initial;
+        let choice = Choice { read: reads.all.len() as u32, row, list, nearest, or_initial };
+        reads.choices.push(choice);
+
+        choice.candidates(&reads.lists).next().unwrap_or(NONE)
     }
 
     /// Lists the rows that may have left the value of a read in its key, in order of time.
@@ -159,105 +191,111 @@ impl Matcher<'_> {
         }
     }
 
-    fn source_of(&self, operation: Operation<'_>, access: Access, direct: &mut Vec<Anomaly>) -> Source {
-        let written = self.writers.of_value(access.key, access.value);
-        let index = |row: u32| self.history.operation(OperationId(row)).index();
-        let describe = || self.describe(operation, access);
-        let mut report = |name, writers: &[u32], what: &str| {
-            if direct.len() < MAX_REPORTED {
-                let sources = writers.iter().copied().map(OperationId).collect();
-                let sentence = format!("{}, {what}", describe());
-                direct.push(Anomaly { name, proof: vec![operation.id()], sources, sentence, ..Anomaly::default() });
-            }
-            Source::Nothing
-        };
-        let aborted = if self.accesses.transactions { "G1a" } else { "aborted-read" };
+    fn source_of(&self, operation: Operation<'_>, access: Access) -> Source {
         let may_be_initial = access.value == self.initial;
-        let Some(written) = written.filter(|written| !may_be_initial || !(written.failed || written.momentary)) else {
-            if may_be_initial {
-                return Source::Initial;
-            }
-            if access.value == self.accesses.nil {
-                // The registers started with another value and nobody wrote nil, so the result of this read was not
-                // recorded.
-                return Source::Nothing;
-            }
-            return report("ThinAirRead", &[], "which nobody wrote");
+        let written = match self.writers.of_value(access.key, access.value) {
+            Some(written) if may_be_initial && (written.failed || written.momentary) => return Source::Initial,
+            Some(written) if written.failed => return Source::Flawed(Flaw::FailedWrite(written.row)),
+            Some(written) => written,
+            None if may_be_initial => return Source::Initial,
+            // The registers started with another value, and nobody wrote nil.
+            None if access.value == self.accesses.nil => return Source::Unrecorded,
+            None => return Source::Flawed(Flaw::NeverWritten),
         };
-        if written.failed {
-            let what = format!("which only operation {} tried to write, and it failed", index(written.row));
-            return report(aborted, &[written.row], &what);
+
+        let (other_writers, writer) = self.count(written, operation, access);
+        match other_writers {
+            0 if may_be_initial => Source::Initial,
+            0 if written.repeated || self.writers.is_impossible(written.row) => Source::Flawed(Flaw::ImpossibleWrite),
+            0 => Source::Flawed(Flaw::OwnLaterWrite),
+            1 if may_be_initial => Source::Several,
+            1 if written.momentary => Source::Flawed(Flaw::IntermediateWrite(written.row)),
+            1 => Source::Row(writer),
+            _ => Source::Several,
         }
-        let (count, one) = self.count(written, operation, access);
-        if count > 1 || count == 1 && may_be_initial {
-            return Source::Several;
-        }
-        if may_be_initial {
-            return Source::Initial;
-        }
-        if count == 0 && (written.repeated || self.writers.is_impossible(written.row)) {
-            return self.ruled_out(operation, access, direct);
-        }
-        if count == 0 {
-            if direct.len() < MAX_REPORTED {
-                direct.push(self.internal(operation, access, "which only it wrote, and only later"));
-            }
-            return Source::Nothing;
-        }
-        if written.momentary {
-            let what = format!("an intermediate value, which operation {} overwrote itself", index(written.row));
-            return report("G1b", &[written.row], &what);
-        }
-        Source::Row(one)
     }
 
-    /// Reports a value that only a `cas` of unknown outcome can have written, if none of them can have seen the value
+    fn anomaly(&self, operation: Operation<'_>, access: Access, flaw: Flaw) -> Anomaly {
+        let (name, what) = match flaw {
+            Flaw::ImpossibleWrite => return self.ruled_out(operation, access),
+            Flaw::NeverWritten => ("ThinAirRead", "which nobody wrote".to_owned()),
+            Flaw::FailedWrite(writer) if self.accesses.transactions => ("G1a", self.only_failed(writer)),
+            Flaw::FailedWrite(writer) => ("aborted-read", self.only_failed(writer)),
+            Flaw::IntermediateWrite(writer) => {
+                ("G1b", format!("an intermediate value, which operation {} overwrote itself", self.index(writer)))
+            }
+            Flaw::OwnLaterWrite => ("internal", "which only it wrote, and only later".to_owned()),
+            Flaw::MissedOwnWrite => ("internal", "which differs from its own last write".to_owned()),
+        };
+        let sources = match flaw {
+            Flaw::FailedWrite(writer) | Flaw::IntermediateWrite(writer) => vec![OperationId(writer)],
+            _ => Vec::new(),
+        };
+
+        let sentence = format!("{}, {what}", self.describe(operation, access));
+        Anomaly { name, proof: vec![operation.id()], sources, sentence, ..Anomaly::default() }
+    }
+
+    /// Explains a value that only a `cas` of unknown outcome can have written, if none of them can have seen the value
     /// that it expected.
-    fn ruled_out(&self, operation: Operation<'_>, access: Access, direct: &mut Vec<Anomaly>) -> Source {
-        if direct.len() >= MAX_REPORTED {
-            return Source::Nothing;
-        }
-        let index = |row: u32| self.history.operation(OperationId(row)).index();
-        let (mut proof, mut why) = (vec![operation.id()], Vec::new());
+    fn ruled_out(&self, operation: Operation<'_>, access: Access) -> Anomaly {
+        let mut proof = vec![operation.id()];
+        let mut why = Vec::new();
+
+        // The value that such a `cas` expected may in turn have only such writers.
         let mut open = vec![(access.key, access.value)];
         let mut known = open.clone();
         while let Some((key, value)) = open.pop() {
-            let all = self.writers.all_of(key, value);
-            let one = self.writers.of_value(key, value).map(|written| written.row);
-            let rows: Vec<u32> = if all.is_empty() { one.into_iter().collect() } else { all.to_vec() };
-            for row in rows.into_iter().filter(|&row| self.writers.is_impossible(row)) {
+            for row in self.impossible_writers(key, value) {
                 proof.push(OperationId(row));
-                let Some(read) = self.accesses.row(row).iter().find(|access| access.kind == Kind::Read) else {
+                let Some(&expected) = self.accesses.row(row).iter().find(|access| access.kind == Kind::Read) else {
                     continue;
                 };
-                let expected = self.accesses.value(self.history, read.value);
-                let wrote = self.accesses.value(self.history, value);
-                let how = match self.writers.of_value(read.key, read.value) {
-                    None => "which nobody wrote".to_owned(),
-                    Some(by) if by.failed => {
-                        format!("which only operation {} tried to write, and it failed", index(by.row))
-                    }
-                    Some(by) => format!("which can only come from such an operation, like operation {}", index(by.row)),
-                };
-                why.push(format!(
-                    "operation {}, whose outcome is unknown, can have written {wrote} only after reading {expected}, {how}",
-                    index(row)
-                ));
-                if !known.contains(&(read.key, read.value)) {
-                    known.push((read.key, read.value));
-                    open.push((read.key, read.value));
+                why.push(self.why_impossible(row, expected, value));
+
+                let version = (expected.key, expected.value);
+                if !known.contains(&version) {
+                    known.push(version);
+                    open.push(version);
                 }
             }
         }
+
         proof.sort_unstable();
         proof.dedup();
-        let sentence = format!(
-            "{}, which no operation can have written: {}",
-            self.describe(operation, access),
-            why.first().map_or("", |why| why)
-        );
-        direct.push(Anomaly { name: "ThinAirRead", proof, sentence, why, ..Anomaly::default() });
-        Source::Nothing
+        let read = self.describe(operation, access);
+        let first_reason = why.first().map_or("", String::as_str);
+        let sentence = format!("{read}, which no operation can have written: {first_reason}");
+        Anomaly { name: "ThinAirRead", proof, sentence, why, ..Anomaly::default() }
+    }
+
+    /// Returns each `cas` that would have written the value, but cannot have happened.
+    fn impossible_writers(&self, key: u32, value: u32) -> Vec<u32> {
+        let mut rows = self.writers.all_of(key, value).to_vec();
+        if rows.is_empty() {
+            rows.extend(self.writers.of_value(key, value).map(|written| written.row));
+        }
+        rows.retain(|&row| self.writers.is_impossible(row));
+        rows
+    }
+
+    fn why_impossible(&self, cas: u32, expected: Access, value: u32) -> String {
+        let how = match self.writers.of_value(expected.key, expected.value) {
+            None => "which nobody wrote".to_owned(),
+            Some(by) if by.failed => self.only_failed(by.row),
+            Some(by) => format!("which can only come from such an operation, like operation {}", self.index(by.row)),
+        };
+
+        let index = self.index(cas);
+        let expected = self.accesses.value(self.history, expected.value);
+        let wrote = self.accesses.value(self.history, value);
+        format!(
+            "operation {index}, whose outcome is unknown, can have written {wrote} only after reading {expected}, {how}"
+        )
+    }
+
+    fn only_failed(&self, writer: u32) -> String {
+        format!("which only operation {} tried to write, and it failed", self.index(writer))
     }
 
     fn describe(&self, operation: Operation<'_>, access: Access) -> String {
@@ -267,8 +305,7 @@ impl Matcher<'_> {
         format!("process {} read {value}{place} in operation {}", operation.client(), operation.index())
     }
 
-    fn internal(&self, operation: Operation<'_>, access: Access, what: &str) -> Anomaly {
-        let sentence = format!("{}, {what}", self.describe(operation, access));
-        Anomaly { name: "internal", proof: vec![operation.id()], sentence, ..Anomaly::default() }
+    fn index(&self, row: u32) -> u64 {
+        self.history.operation(OperationId(row)).index()
     }
 }

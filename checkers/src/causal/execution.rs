@@ -154,30 +154,40 @@ impl ReadsFrom {
     /// Rebuilds the sessions of a part of the history for the given choices.
     pub(crate) fn with(&self, history: &History, chosen: &[u32], part: Part<'_>) -> Execution {
         let accesses = self.accesses.as_ref().expect("there are choices");
-        let mut reads = Reads::default();
         let members = part.members(history.len());
-        let inside = |row: u32| row == NONE || members.as_ref().is_none_or(|members| members[row as usize]);
-        reads.starts.push(0);
-        let mut choices = self.reads.choices.iter().zip(chosen).peekable();
+        let is_inside = |row: u32| row == NONE || members.as_ref().is_none_or(|members| members[row as usize]);
+
+        let mut reads = Reads { starts: vec![0], ..Reads::default() };
+        // For each read that is kept: its index among all reads.
         let mut places: Vec<u32> = Vec::new();
+        let mut choices = self.reads.choices.iter().zip(chosen).peekable();
         for row in 0..history.len() as u32 {
             for place in self.reads_of(row) {
-                let mut read = self.reads.all[place as usize];
-                let mut is_judged = inside(row) && inside(read.source);
-                if let Some((choice, &writer)) = choices.next_if(|(choice, _)| choice.read == place) {
-                    read.source = writer;
-                    let is_open = || matches!(part, Part::Only(_)) && !choice.candidates(&self.reads.lists).all(inside);
-                    is_judged = inside(row) && inside(writer) && !is_open();
+                let read = self.reads.all[place as usize];
+                let choice = choices.next_if(|(choice, _)| choice.read == place);
+                let source = choice.map_or(read.source, |(_, &writer)| writer);
+                if !is_inside(row) || !is_inside(source) {
+                    continue;
                 }
-                if is_judged {
-                    reads.all.push(read);
-                    places.push(place);
+
+                // Such a part is a history of its own, so it ignores a read that may have seen another row.
+                if let Part::Only(_) = part
+                    && let Some((choice, _)) = choice
+                    && !choice.candidates(&self.reads.lists).all(is_inside)
+                {
+                    continue;
                 }
+
+                reads.all.push(Read { source, ..read });
+                places.push(place);
             }
             reads.starts.push(reads.all.len() as u32);
         }
+
         let mut execution = sessions(history, accesses, &mut reads, members.as_deref());
-        execution.evidence.values_mut().for_each(|(read, _)| *read = places[*read as usize]);
+        for (read, _) in execution.evidence.values_mut() {
+            *read = places[*read as usize];
+        }
         execution
     }
 }
@@ -185,7 +195,7 @@ impl ReadsFrom {
 /// Assigns a node to each row that happened, session by session, and turns the sources of the reads from rows into
 /// nodes.
 fn sessions(history: &History, accesses: &Accesses, reads: &mut Reads, only: Option<&[bool]>) -> Execution {
-    let (took_effect, evidence) = took_effect(history, reads, only);
+    let Effects { took_effect, evidence } = Effects::new(history, reads, only);
     let (rows, forks) = rows_by_session(history, &took_effect);
     let mut node_of = vec![NONE; history.len()];
     let mut firsts: Vec<Node> = vec![0];
@@ -216,32 +226,45 @@ fn of_row(starts: &[u32], row: u32) -> Range<usize> {
     starts[row as usize] as usize..starts[row as usize + 1] as usize
 }
 
-/// Returns for each row whether it took effect. For a row of unknown outcome, also returns the read that proves it, and
-/// the row of that read.
-fn took_effect(history: &History, reads: &Reads, only: Option<&[bool]>) -> (Vec<bool>, FxHashMap<u32, (u32, u32)>) {
-    let is_in = |row: u32| only.is_none_or(|only| only[row as usize]);
-    let certain = |operation: Operation<'_>| operation.outcome() == Outcome::Ok && is_in(operation.id().0);
-    let mut took_effect: Vec<bool> = history.operations().map(certain).collect();
-    let mut evidence: FxHashMap<u32, (u32, u32)> = FxHashMap::default();
-    let mut open: Vec<u32> = Vec::new();
-    for row in 0..history.len() as u32 {
-        if history.operation(OperationId(row)).outcome() != Outcome::Ok || !took_effect[row as usize] {
-            continue;
-        }
-        open.push(row);
+/// The rows that took effect.
+struct Effects {
+    took_effect: Vec<bool>,
+    /// See [`Execution::evidence`].
+    evidence: FxHashMap<u32, (u32, u32)>,
+}
+
+impl Effects {
+    fn new(history: &History, reads: &Reads, only: Option<&[bool]>) -> Effects {
+        let is_certain = |operation: Operation<'_>| {
+            operation.outcome() == Outcome::Ok && only.is_none_or(|only| only[operation.id().row()])
+        };
+        let took_effect = history.operations().map(is_certain).collect();
+        let mut effects = Effects { took_effect, evidence: FxHashMap::default() };
+
         // An operation took effect if something read its write, and then so did the operations that it read from.
-        while let Some(row) = open.pop() {
-            for place in of_row(&reads.starts, row) {
-                let source = reads.all[place].source;
-                if source != NONE && !took_effect[source as usize] {
-                    took_effect[source as usize] = true;
-                    evidence.insert(source, (place as u32, row));
-                    open.push(source);
-                }
+        let mut open: Vec<u32> = Vec::new();
+        for operation in history.operations() {
+            if operation.outcome() == Outcome::Ok && effects.took_effect[operation.id().row()] {
+                open.push(operation.id().0);
+            }
+            while let Some(reader) = open.pop() {
+                effects.add_sources(reader, reads, &mut open);
+            }
+        }
+        effects
+    }
+
+    /// Marks the rows from which `reader` read, and adds the new ones to `open`.
+    fn add_sources(&mut self, reader: u32, reads: &Reads, open: &mut Vec<u32>) {
+        for place in of_row(&reads.starts, reader) {
+            let source = reads.all[place].source;
+            if source != NONE && !self.took_effect[source as usize] {
+                self.took_effect[source as usize] = true;
+                self.evidence.insert(source, (place as u32, reader));
+                open.push(source);
             }
         }
     }
-    (took_effect, evidence)
 }
 
 /// Returns the rows of each session, and the row after which it was forked from another session.

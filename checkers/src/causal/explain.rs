@@ -30,6 +30,9 @@ pub(super) struct Reduction {
     reduced: bool,
 }
 
+/// The budget did not allow to check some operations.
+struct GaveUp;
+
 impl Explainer<'_> {
     pub(crate) fn explain(&self, found: Violation) -> Anomaly {
         self.describe(self.reduced(found))
@@ -37,50 +40,53 @@ impl Explainer<'_> {
 
     /// Removes operations from a violation as long as the rest still shows one.
     pub(crate) fn reduced(&self, found: Violation) -> Reduction {
-        let mut kept = found.nodes();
-        let (mut reduction, mut reduced) = (None, true);
+        let kept = found.nodes();
         let mut tried = 0;
-        let mut attempt = |nodes: &[Node], reduced: &mut bool| {
-            tried += nodes.len();
-            if tried > MAX_TRIED || self.limits.is_late() {
-                *reduced = false;
-                return None;
-            }
-            let fewer = self.sessions.restricted_to(nodes);
-            match (self.find)(&fewer) {
-                Ok(found) => found.map(|found| (fewer, found)),
-                Err(_) => {
-                    *reduced = false;
-                    None
-                }
-            }
-        };
-        if let Some(alone) = attempt(&kept, &mut reduced) {
-            reduction = Some(alone);
-            // For large proofs, many operations are removed at a time at first. An operation that could not be removed
-            // before is not tried again: with fewer operations, it is still needed.
-            let mut chunk = if kept.len() > 16 { kept.len() / 2 } else { 1 };
-            loop {
-                let mut at = 0;
-                while at < kept.len() && kept.len() > 1 {
-                    let end = (at + chunk).min(kept.len());
-                    let fewer = [&kept[..at], &kept[end..]].concat();
-                    match attempt(&fewer, &mut reduced) {
-                        Some(smaller) => (kept, reduction) = (fewer, Some(smaller)),
-                        None => at = end,
-                    }
-                }
-                if chunk == 1 {
-                    break;
-                }
-                chunk = (chunk / 2).max(1);
-            }
-        }
-        match reduction {
-            Some((alone, found)) => Reduction { kept, alone: Some(alone), found, reduced },
+        let Ok(Some((alone, found))) = self.find_among(&kept, &mut tried) else {
             // The pattern does not show in its operations alone, so the full one is reported.
-            None => Reduction { kept, alone: None, found, reduced: false },
+            return Reduction { kept, alone: None, found, reduced: false };
+        };
+
+        // For large proofs, many operations are removed at a time at first.
+        let mut chunk = if kept.len() > 16 { kept.len() / 2 } else { 1 };
+        let mut reduction = Reduction { kept, alone: Some(alone), found, reduced: true };
+        while chunk > 0 {
+            self.remove_chunks(&mut reduction, chunk, &mut tried);
+            chunk /= 2;
         }
+        reduction
+    }
+
+    /// Removes each run of `chunk` operations without which a violation remains. A run that could not be removed is not
+    /// tried again: with fewer operations, it is still needed.
+    fn remove_chunks(&self, reduction: &mut Reduction, chunk: usize, tried: &mut usize) {
+        let mut at = 0;
+        while at < reduction.kept.len() && reduction.kept.len() > 1 {
+            let end = (at + chunk).min(reduction.kept.len());
+            let fewer = [&reduction.kept[..at], &reduction.kept[end..]].concat();
+            match self.find_among(&fewer, tried) {
+                Ok(Some((alone, found))) => {
+                    *reduction = Reduction { kept: fewer, alone: Some(alone), found, reduced: reduction.reduced };
+                }
+                Ok(None) => at = end,
+                Err(GaveUp) => {
+                    reduction.reduced = false;
+                    at = end;
+                }
+            }
+        }
+    }
+
+    /// Checks some operations alone, and returns them with their violation. `tried` counts the operations checked.
+    fn find_among(&self, nodes: &[Node], tried: &mut usize) -> Result<Option<(Sessions, Violation)>, GaveUp> {
+        *tried += nodes.len();
+        if *tried > MAX_TRIED || self.limits.is_late() {
+            return Err(GaveUp);
+        }
+
+        let alone = self.sessions.restricted_to(nodes);
+        let found = (self.find)(&alone).map_err(|_| GaveUp)?;
+        Ok(found.map(|found| (alone, found)))
     }
 
     /// Describes a violation in words.
@@ -238,49 +244,62 @@ impl<'a> Description<'a> {
     }
 
     fn edge(&self, step: &Step) -> Edge {
-        let (from, to) = (self.process_and_operation(step.from), self.process_and_operation(step.to));
-        let (kind, reason) = match step.why {
+        let kind = match step.why {
+            StepReason::Process => "process",
+            StepReason::Reads { .. } => "wr",
+            StepReason::Conflict { .. } => "ww",
+            StepReason::Overwrites { .. } | StepReason::Older { .. } => "rw",
+        };
+        let from = self.sessions.operation[step.from as usize];
+        let to = self.sessions.operation[step.to as usize];
+        Edge { from, to, kind, reason: self.reason(step) }
+    }
+
+    /// Says why one operation came before the other.
+    fn reason(&self, step: &Step) -> String {
+        let from = self.process_and_operation(step.from);
+        let to = self.process_and_operation(step.to);
+
+        match step.why {
             StepReason::Process => {
                 let process = self.operation(step.from).client();
-                let [first, second] = [step.from, step.to].map(|node| self.operation(node).index());
-                ("process", format!("process {process} did operation {first} before operation {second}"))
+                let first = self.operation(step.from).index();
+                let second = self.operation(step.to).index();
+                format!("process {process} did operation {first} before operation {second}")
             }
             StepReason::Reads { key } => {
-                let (place, value) = (self.place(key), self.written(step.from, key));
-                ("wr", format!("{to} read {value} from {place}, which {from} wrote"))
+                let place = self.place(key);
+                let value = self.written(step.from, key);
+                format!("{to} read {value} from {place}, which {from} wrote")
             }
             StepReason::Conflict { key, reader } => {
-                let (place, one, two) = (self.place(key), self.written(step.from, key), self.written(step.to, key));
+                let place = self.place(key);
+                let old = self.written(step.from, key);
+                let new = self.written(step.to, key);
                 let reader = self.process_and_operation(reader);
-                (
-                    "ww",
-                    format!(
-                        "{reader} read {two} from {place} after the write of {one}, so {one} was written before {two}"
-                    ),
-                )
+                format!("{reader} read {new} from {place} after the write of {old}, so {old} was written before {new}")
             }
             StepReason::Overwrites { key } => {
-                let (place, new) = (self.place(key), self.written(step.to, key));
+                let place = self.place(key);
+                let new = self.written(step.to, key);
                 let (_, old) = self.read(step.from, key);
-                ("rw", format!("{from} read {old} from {place}, so it came before {to} overwrote it with {new}"))
+                format!("{from} read {old} from {place}, so it came before {to} overwrote it with {new}")
+            }
+            StepReason::Older { key, older: NONE } => {
+                let place = self.place(key);
+                let new = self.written(step.to, key);
+                format!("{from} read the initial value from {place}, so it came before {to} overwrote it with {new}")
             }
             StepReason::Older { key, older } => {
-                let (place, new) = (self.place(key), self.written(step.to, key));
-                let reason = match older {
-                    NONE => format!(
-                        "{from} read the initial value from {place}, so it came before {to} overwrote it with {new}"
-                    ),
-                    older => format!(
-                        "{from} read {} from {place}, which {} wrote before {to} wrote {new}, so it came before {to}",
-                        self.written(older, key),
-                        self.process_and_operation(older)
-                    ),
-                };
-                ("rw", reason)
+                let place = self.place(key);
+                let new = self.written(step.to, key);
+                let old = self.written(older, key);
+                let writer = self.process_and_operation(older);
+                format!(
+                    "{from} read {old} from {place}, which {writer} wrote before {to} wrote {new}, so it came before {to}"
+                )
             }
-        };
-        let operation = |node: Node| self.sessions.operation[node as usize];
-        Edge { from: operation(step.from), to: operation(step.to), kind, reason }
+        }
     }
 
     /// Returns the session guarantee that is broken, if the path from the missed write to the read has the form of one

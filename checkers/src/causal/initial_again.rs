@@ -14,19 +14,17 @@ use crate::verdict::Anomaly;
 
 /// Returns the first such read. `initial` is the id of the initial value among the accesses.
 pub(super) fn find(history: &History, accesses: &Accesses, initial: u32) -> Option<Anomaly> {
-    let possible = history.operations().filter(|operation| operation.outcome() != Outcome::Fail);
-    let restores = |access: &&Access| access.kind == Kind::Write && access.value == initial;
-    let restored: FxHashSet<u32> =
-        possible.flat_map(|operation| accesses.row(operation.id().0)).filter(restores).map(|one| one.key).collect();
+    let restored = restored_keys(history, accesses, initial);
+
+    // For each process and key: the last access to a value other than the initial one.
     let mut seen: FxHashMap<(u32, u32), (Operation<'_>, Access)> = FxHashMap::default();
     for operation in history.operations().filter(|operation| operation.outcome() == Outcome::Ok) {
         for &access in accesses.row(operation.id().0).iter().filter(|access| !restored.contains(&access.key)) {
             let place = (operation.process(), access.key);
             match access.kind {
                 Kind::Read if access.value == initial => {
-                    if let Some(&(earlier, other)) = seen.get(&place) {
-                        return Some(describe(accesses, (earlier, other), (operation, access)));
-                    }
+                    let Some(&earlier) = seen.get(&place) else { continue };
+                    return Some(describe(accesses, earlier, (operation, access)));
                 }
                 // The value of such a read was not recorded.
                 Kind::Read if access.value == accesses.nil => {}
@@ -36,6 +34,17 @@ pub(super) fn find(history: &History, accesses: &Accesses, initial: u32) -> Opti
         }
     }
     None
+}
+
+/// Returns the keys to which some operation may have written the initial value.
+fn restored_keys(history: &History, accesses: &Accesses, initial: u32) -> FxHashSet<u32> {
+    history
+        .operations()
+        .filter(|operation| operation.outcome() != Outcome::Fail)
+        .flat_map(|operation| accesses.row(operation.id().0))
+        .filter(|access| access.kind == Kind::Write && access.value == initial)
+        .map(|write| write.key)
+        .collect()
 }
 
 fn describe(accesses: &Accesses, earlier: (Operation<'_>, Access), later: (Operation<'_>, Access)) -> Anomaly {

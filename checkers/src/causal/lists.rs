@@ -98,31 +98,34 @@ pub(super) fn element_of(name: &Value) -> Option<(&Value, &Value)> {
 }
 
 /// The accesses of a transaction. If its completion has no value, they come from its invocation.
-pub(crate) fn micro_operations<'a>(operation: Operation<'a>) -> Result<Vec<Micro<'a>>, ModelMismatch> {
-    let wrong = |found: &Value| ModelMismatch {
+pub(crate) fn micro_operations(operation: Operation<'_>) -> Result<Vec<Micro<'_>>, ModelMismatch> {
+    let has_result = operation.outcome() == Outcome::Ok && *operation.result() != Value::Nil;
+    let transaction = if has_result { operation.result() } else { operation.argument() };
+    let items = match transaction {
+        Value::List(items) => items,
+        Value::Nil => return Ok(Vec::new()),
+        other => return Err(mismatch(operation, other)),
+    };
+
+    items.iter().map(|item| micro_operation(item).ok_or_else(|| mismatch(operation, item))).collect()
+}
+
+fn micro_operation(item: &Value) -> Option<Micro<'_>> {
+    let Value::List(parts) = item else { return None };
+    let [Value::Text(word), arguments @ ..] = &**parts else { return None };
+    match (&**word, arguments) {
+        ("append", [key, element]) => Some((true, key, element)),
+        ("r", [key, list]) => Some((false, key, list)),
+        ("r", [key]) => Some((false, key, &Value::Nil)),
+        _ => None,
+    }
+}
+
+fn mismatch(operation: Operation<'_>, found: &Value) -> ModelMismatch {
+    ModelMismatch {
         index: operation.index(),
         function: operation.function().to_owned(),
         model: "list-append".to_owned(),
         problem: format!("expected [\"r\" or \"append\", key, value], found {found}"),
-    };
-    let list = match (operation.outcome(), operation.result()) {
-        (Outcome::Ok, result) if *result != Value::Nil => result,
-        _ => operation.argument(),
-    };
-    let items = match list {
-        Value::List(items) => &items[..],
-        Value::Nil => &[],
-        other => return Err(wrong(other)),
-    };
-    let micro = |item: &'a Value| match item {
-        Value::List(parts) => match &**parts {
-            [Value::Text(word), key, value] if matches!(&**word, "r" | "append") => {
-                Ok((&**word == "append", key, value))
-            }
-            [Value::Text(word), key] if &**word == "r" => Ok((false, key, &Value::Nil)),
-            _ => Err(wrong(item)),
-        },
-        other => Err(wrong(other)),
-    };
-    items.iter().map(micro).collect()
+    }
 }

@@ -162,62 +162,110 @@ impl<'a> Relation<'a> {
 
     /// Returns the edges of a path between two nodes with the fewest edges that are not process order; from a node to
     /// itself, the path is a cycle.
-    ///
-    /// This is a backward breadth-first search. The nodes that were reached in a session are always all nodes below a
-    /// certain one, so each node is visited only once.
     pub(crate) fn path(&self, from: Node, to: Node) -> Option<Vec<(Node, Node, EdgeKind)>> {
-        struct Reached {
-            top: Node,
-            low: Node,
-            /// The next node on the path, the kind of edge to it, and the index of its entry.
-            next: Option<(Node, EdgeKind, usize)>,
+        let spans = self.search_backward(from, to)?;
+
+        let mut path = Vec::new();
+        let mut here = from;
+        let mut span = spans.last()?;
+        loop {
+            if here != span.top {
+                path.push((here, span.top, EdgeKind::Process));
+            }
+            let Some(exit) = span.exit else { return Some(path) };
+            path.push((span.top, exit.to, exit.kind));
+            here = exit.to;
+            span = &spans[exit.span];
         }
+    }
+
+    /// Searches breadth-first from `to` against the edges. Returns the spans that it reached, if `from` leads to the
+    /// top of the last one.
+    fn search_backward(&self, from: Node, to: Node) -> Option<Vec<Span>> {
         let sessions = self.sessions;
         let home = sessions.session(from);
-        // Without process order, each node is reached on its own.
-        let reaches = |top: Node| top == from || self.process && sessions.session(top) == home && top > from;
-        let mut covered: Vec<Node> = sessions.starts[..sessions.count()].to_vec();
-        let mut alone = vec![false; if self.process { 0 } else { sessions.len() }];
-        let begin = if self.process { covered[sessions.session(to)] } else { to };
-        let mut reached = vec![Reached { top: to, low: begin, next: None }];
-        covered[sessions.session(to)] = to + 1;
-        let mut found = (from != to && reaches(to)).then_some(0);
+        let is_goal = |node: Node| node == from || self.process && sessions.session(node) == home && node > from;
+
+        let mut visited = Visited::new(self);
+        let low = visited.add(sessions, to).expect("no node has been visited yet");
+        let mut spans = vec![Span { low, top: to, exit: None }];
+        if from != to && is_goal(to) {
+            return Some(spans);
+        }
+
         let mut at = 0;
-        'search: while found.is_none() && at < reached.len() {
-            for node in (reached[at].low..=reached[at].top).rev() {
-                for (before, reason) in self.edges_into(node) {
-                    if reason == EdgeKind::Process && sessions.session(before) == sessions.session(node) {
-                        continue;
+        while let Some(&Span { low, top, .. }) = spans.get(at) {
+            for node in (low..=top).rev() {
+                for (before, kind) in self.edges_between_spans(node) {
+                    let exit = Some(Exit { to: node, kind, span: at });
+                    if is_goal(before) {
+                        spans.push(Span { low: before, top: before, exit });
+                        return Some(spans);
                     }
-                    let low = if self.process { covered[sessions.session(before)] } else { before };
-                    let hit = reaches(before);
-                    let fresh = if self.process { before >= low } else { !alone[before as usize] };
-                    if !hit && !fresh {
-                        continue;
-                    }
-                    reached.push(Reached { top: before, low, next: Some((node, reason, at)) });
-                    if hit {
-                        found = Some(reached.len() - 1);
-                        break 'search;
-                    }
-                    match self.process {
-                        true => covered[sessions.session(before)] = before + 1,
-                        false => alone[before as usize] = true,
+                    if let Some(low) = visited.add(sessions, before) {
+                        spans.push(Span { low, top: before, exit });
                     }
                 }
             }
             at += 1;
         }
-        let mut path = Vec::new();
-        let (mut here, mut entry) = (from, found?);
-        loop {
-            let Reached { top, next, .. } = &reached[entry];
-            if here != *top {
-                path.push((here, *top, EdgeKind::Process));
+        None
+    }
+
+    /// The edges into a node, without the process order within its session, which a span already covers.
+    fn edges_between_spans(&self, node: Node) -> impl Iterator<Item = (Node, EdgeKind)> {
+        self.edges_into(node).filter(move |&(before, kind)| {
+            kind != EdgeKind::Process || self.sessions.session(before) != self.sessions.session(node)
+        })
+    }
+}
+
+/// The nodes `low..=top` of one session, which the search for a path reaches together.
+struct Span {
+    low: Node,
+    top: Node,
+    /// `None` if the path ends at `top`.
+    exit: Option<Exit>,
+}
+
+/// The edge by which a path leaves the top of a span.
+#[derive(Clone, Copy)]
+struct Exit {
+    to: Node,
+    kind: EdgeKind,
+    /// The index of the span that contains `to`.
+    span: usize,
+}
+
+/// The nodes that the search for a path has reached.
+enum Visited {
+    /// With process order, they are a prefix of each session. This is the end of each prefix.
+    Prefixes(Vec<Node>),
+    /// Without it, each node is reached on its own.
+    Nodes(Vec<bool>),
+}
+
+impl Visited {
+    fn new(relation: &Relation<'_>) -> Visited {
+        let sessions = relation.sessions;
+        if relation.process {
+            Visited::Prefixes(sessions.starts[..sessions.count()].to_vec())
+        } else {
+            Visited::Nodes(vec![false; sessions.len()])
+        }
+    }
+
+    /// Adds a node, and those that precede it in process order. Returns the lowest new one, if there is any.
+    fn add(&mut self, sessions: &Sessions, node: Node) -> Option<Node> {
+        match self {
+            Visited::Prefixes(ends) => {
+                let end = &mut ends[sessions.session(node)];
+                if node >= *end { Some(std::mem::replace(end, node + 1)) } else { None }
             }
-            let Some((node, reason, further)) = next else { return Some(path) };
-            path.push((*top, *node, *reason));
-            (here, entry) = (*node, *further);
+            Visited::Nodes(is_visited) => {
+                let was_visited = std::mem::replace(&mut is_visited[node as usize], true);
+                if was_visited { None } else { Some(node) }
+            }
         }
     }
 }

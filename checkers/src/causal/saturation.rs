@@ -23,6 +23,8 @@ use super::stopped::Stopped;
 use super::violation::{self, Inference, Inferences, StepReason, Violation};
 use crate::history::EventPosition;
 
+const PHASE: &str = "inferring constraints on the order";
+
 /// The constraints on every total order.
 pub(super) struct Saturated {
     pub edges: Edges,
@@ -98,54 +100,44 @@ fn slot(sessions: &Sessions, key: u32, source: Node) -> u32 {
 
 /// Infers all constraints, or returns the cycle that they lead to.
 pub(super) fn saturate(sessions: &Sessions, limits: &Limits) -> Result<Result<Saturated, Violation>, Exhausted> {
-    let width = sessions.count();
-    let mut saturation = Saturation {
-        sessions,
-        width,
-        readers: Readers::new(sessions),
-        inferences: Vec::new(),
-        pasts: Vec::new(),
-        grown: vec![true; sessions.len()],
-        scratch: Vec::new(),
-    };
-    let cells = sessions.len() * width;
-    let progress = limits.start_phase("inferring constraints on the order", sessions.len());
-    progress.check_bytes((cells * size_of::<Node>()) as u64)?;
-    saturation.pasts.resize(cells, 0);
+    let mut saturation = Saturation::new(sessions, limits)?;
     let mut order: Vec<Node> = Vec::with_capacity(sessions.len());
     loop {
         let known = saturation.inferences.len();
-        let pairs: Vec<(Node, Node)> = saturation.inferences.iter().map(|known| (known.from, known.to)).collect();
-        let edges = Edges::into_nodes(sessions.len(), &pairs);
+        let edges = inferred_edges(sessions, &saturation.inferences);
         let relation = Relation::causal(sessions).with(&edges);
-        let mut progress = limits.start_phase("inferring constraints on the order", sessions.len());
-        order.clear();
-        let swept = relation.walk(sessions.by_invocation.iter().copied(), |node| {
-            progress.step()?;
-            saturation.visit(node, &relation);
-            order.push(node);
-            progress
-                .check_bytes((cells * size_of::<Node>() + saturation.inferences.len() * size_of::<Inference>()) as u64)
-        });
-        match swept {
+        match saturation.sweep(&relation, &mut order, limits) {
+            Ok(()) => {}
             Err(Stopped::Exhausted(over)) => return Err(over),
             Err(Stopped::Cycle(cycle)) => {
                 let path = violation::shortened(&relation, &cycle, limits);
                 return Ok(Err(saturation.found(&path, limits)));
             }
-            Ok(()) if saturation.inferences.len() > known => {}
-            Ok(()) => {
-                let mut due = sessions.ended.clone();
-                for &node in order.iter().rev() {
-                    for (before, _) in relation.edges_into(node) {
-                        due[before as usize] = due[before as usize].min(due[node as usize]);
-                    }
-                }
-                let Saturation { pasts, readers, .. } = saturation;
-                return Ok(Ok(Saturated { edges, pasts, width, readers, due }));
-            }
+        }
+
+        let is_fixpoint = saturation.inferences.len() == known;
+        if is_fixpoint {
+            let due = due_times(&relation, &order);
+            let Saturation { pasts, width, readers, .. } = saturation;
+            return Ok(Ok(Saturated { edges, pasts, width, readers, due }));
         }
     }
+}
+
+fn inferred_edges(sessions: &Sessions, inferences: &[Inference]) -> Edges {
+    let pairs: Vec<(Node, Node)> = inferences.iter().map(|inference| (inference.from, inference.to)).collect();
+    Edges::into_nodes(sessions.len(), &pairs)
+}
+
+/// Computes [`Saturated::due`]. `order` is topological, so one pass from its end is enough.
+fn due_times(relation: &Relation<'_>, order: &[Node]) -> Vec<EventPosition> {
+    let mut due = relation.sessions.ended.clone();
+    for &node in order.iter().rev() {
+        for (before, _) in relation.edges_into(node) {
+            due[before as usize] = due[before as usize].min(due[node as usize]);
+        }
+    }
+    due
 }
 
 struct Saturation<'a> {
@@ -160,7 +152,43 @@ struct Saturation<'a> {
     scratch: Vec<Node>,
 }
 
-impl Saturation<'_> {
+impl<'a> Saturation<'a> {
+    fn new(sessions: &'a Sessions, limits: &Limits) -> Result<Saturation<'a>, Exhausted> {
+        let mut saturation = Saturation {
+            sessions,
+            width: sessions.count(),
+            readers: Readers::new(sessions),
+            inferences: Vec::new(),
+            pasts: Vec::new(),
+            grown: vec![true; sessions.len()],
+            scratch: Vec::new(),
+        };
+
+        // The clocks may exceed the budget, so they are allocated after the check.
+        limits.start_phase(PHASE, sessions.len()).check_bytes(saturation.bytes())?;
+        saturation.pasts.resize(sessions.len() * saturation.width, 0);
+        Ok(saturation)
+    }
+
+    /// The memory that the clocks and the inferences need.
+    fn bytes(&self) -> u64 {
+        let clocks = self.sessions.len() * self.width * size_of::<Node>();
+        (clocks + self.inferences.len() * size_of::<Inference>()) as u64
+    }
+
+    /// Visits all nodes in a topological order, and leaves that order in `order`.
+    fn sweep(&mut self, relation: &Relation<'_>, order: &mut Vec<Node>, limits: &Limits) -> Result<(), Stopped> {
+        let sessions = self.sessions;
+        let mut progress = limits.start_phase(PHASE, sessions.len());
+        order.clear();
+        relation.walk(sessions.by_invocation.iter().copied(), |node| {
+            progress.step()?;
+            self.visit(node, relation);
+            order.push(node);
+            progress.check_bytes(self.bytes())
+        })
+    }
+
     fn visit(&mut self, node: Node, relation: &Relation<'_>) {
         let (sessions, width) = (self.sessions, self.width);
         // The past known from earlier sweeps is still valid; in the first sweep it is empty.
@@ -247,8 +275,7 @@ impl Saturation<'_> {
             limits,
             |at| at,
             |before, from, to| {
-                let pairs: Vec<(Node, Node)> = before.iter().map(|known| (known.from, known.to)).collect();
-                let edges = Edges::into_nodes(self.sessions.len(), &pairs);
+                let edges = inferred_edges(self.sessions, before);
                 let path =
                     Relation::causal(self.sessions).with(&edges).path(from, to).expect("an inferred edge has a path");
                 violation::steps(self.sessions, &path, &known)

@@ -17,6 +17,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
+use std::ops::ControlFlow;
 
 use rustc_hash::FxHashMap;
 
@@ -258,45 +259,61 @@ impl<'a> Schedule<'a> {
     /// never run otherwise.
     fn must_go_first(&mut self, node: Node) -> Option<Node> {
         let sessions = self.sessions;
-        let (saturated, keys) = (self.saturated, sessions.writes(node));
+        let keys = sessions.writes(node);
         if keys.iter().all(|&key| self.reads_of[sessions.write_slot(node, key)] == 0) {
             return None;
         }
+
         let mut must = std::mem::take(&mut self.must);
         let mut through = std::mem::take(&mut self.through);
         must.clone_from(&self.next);
         through.clone_from(&self.next);
+
+        // The whole past of the node's readers has to run while its versions are current, or before.
         for &key in keys {
-            saturated
-                .readers
-                .of_version(sessions, key, node)
-                .iter()
-                .for_each(|&reader| join(&mut must, saturated.past(reader)));
+            for &reader in self.saturated.readers.of_version(sessions, key, node) {
+                join(&mut must, self.saturated.past(reader));
+            }
         }
-        let mut first = None;
-        'more: while let Some(session) = (0..must.len()).find(|&session| through[session] < must[session]) {
+        let first = self.find_overwriter(node, &mut must, &mut through);
+
+        self.must = must;
+        self.through = through;
+        first
+    }
+
+    /// Examines the operations between the clocks `through` and `must`, which grows meanwhile. Returns the first one
+    /// that would overwrite a version of `node` without reading it.
+    fn find_overwriter(&self, node: Node, must: &mut [Node], through: &mut [Node]) -> Option<Node> {
+        while let Some(session) = (0..must.len()).find(|&session| through[session] < must[session]) {
             while through[session] < must[session] {
                 let other = through[session];
                 through[session] += 1;
-                if other == node {
-                    continue;
-                }
-                for &key in sessions.writes(other) {
-                    let over = if keys.contains(&key) { node } else { self.holds[key as usize] };
-                    let is_reader = sessions.reads(other).iter().any(|read| read.key == key && read.source == over);
-                    if over == node && !is_reader {
-                        first = Some(other);
-                        break 'more;
-                    }
-                    for &reader in saturated.readers.of_version(sessions, key, over) {
-                        if reader != other && reader >= self.next[sessions.session(reader)] {
-                            join(&mut must, saturated.past(reader));
-                        }
-                    }
+                if other != node && self.examine_writes(other, node, must).is_break() {
+                    return Some(other);
                 }
             }
         }
-        (self.must, self.through) = (must, through);
-        first
+        None
+    }
+
+    /// Adds to `must` the waiting readers of the versions that `other` would overwrite if `node` ran now, and their
+    /// pasts. Breaks at a version of `node` that `other` does not read.
+    fn examine_writes(&self, other: Node, node: Node, must: &mut [Node]) -> ControlFlow<()> {
+        let sessions = self.sessions;
+        let keys = sessions.writes(node);
+        for &key in sessions.writes(other) {
+            let current = if keys.contains(&key) { node } else { self.holds[key as usize] };
+            if current == node && !sessions.reads(other).iter().any(|read| read.key == key && read.source == node) {
+                return ControlFlow::Break(());
+            }
+
+            for &reader in self.saturated.readers.of_version(sessions, key, current) {
+                if reader != other && reader >= self.next[sessions.session(reader)] {
+                    join(must, self.saturated.past(reader));
+                }
+            }
+        }
+        ControlFlow::Continue(())
     }
 }

@@ -19,7 +19,7 @@ use rustc_hash::FxHashMap;
 
 use super::clocks::{self, join};
 use super::conflict::{broken_reads, cyclic_co};
-use super::limits::{Exhausted, Limits};
+use super::limits::{Exhausted, Limits, Progress};
 use super::sessions::{NONE, Node, Read, Sessions};
 use super::stopped::Stopped;
 use super::violation::{Step, StepReason, Violation, causal_path};
@@ -49,39 +49,69 @@ pub(super) fn check(sessions: &Sessions, limits: &Limits) -> Result<Option<Viola
 fn broken(sessions: &Sessions, limits: &Limits) -> Result<Option<Violation>, Stopped> {
     let mut suspects = broken_reads(sessions, limits)?;
     suspects.sort_unstable();
-    let mut progress = limits.start_phase("checking that writes follow reads", suspects.len());
-    let mut queries: Vec<Query> = Vec::new();
+
+    let progress = limits.start_phase("checking that writes follow reads", suspects.len());
+    let mut batch = Batch { sessions, limits, progress, queries: Vec::new(), newest: Vec::new() };
     let mut newest: Vec<Option<(Node, Node)>> = vec![None; sessions.count()];
-    let mut so_far = Vec::new();
-    for own in suspects.chunk_by(|one, other| sessions.session(one.0) == sessions.session(other.0)) {
+    for of_session in suspects.chunk_by(|(one, ..), (other, ..)| sessions.session(*one) == sessions.session(*other)) {
+        let (first_reader, ..) = of_session[0];
+        let session = sessions.session(first_reader);
+        let mut view = sessions.view(session).peekable();
         newest.fill(None);
-        let mut view = sessions.view(sessions.session(own[0].0)).peekable();
-        for of_reader in own.chunk_by(|one, other| one.0 == other.0) {
-            let reader = of_reader[0].0;
-            let own = sessions.session(reader);
+
+        for of_reader in of_session.chunk_by(|(one, ..), (other, ..)| one == other) {
+            let (reader, ..) = of_reader[0];
             // In the view of a fork, nodes inherited from the parent session come before all of its own.
-            while let Some(next) = view.next_if(|&next| next < reader || sessions.session(next) != own) {
-                see(sessions, next, sessions.reads(next), &mut newest);
+            while let Some(earlier) = view.next_if(|&node| node < reader || sessions.session(node) != session) {
+                see(sessions, earlier, sessions.reads(earlier), &mut newest);
             }
-            so_far.clone_from(&newest);
-            let (reads, mut done) = (sessions.reads(reader), 0);
-            for (until, key, source) in in_order_of(reads, of_reader) {
-                progress.step()?;
-                // Later reads of the same transaction say nothing about what this one had to show.
-                see(sessions, reader, &reads[done..until], &mut so_far);
-                done = until;
-                let seen = so_far.iter().flatten();
-                queries.extend(seen.map(|&(top, seen_by)| Query { top, seen_by, reader, key, source }));
-                if queries.len() >= BATCH {
-                    if let Some(found) = answer(sessions, &mut queries, limits)? {
-                        return Ok(Some(found));
-                    }
-                    queries.clear();
-                }
+            if let Some(found) = batch.ask(reader, of_reader, &newest)? {
+                return Ok(Some(found));
             }
         }
     }
-    answer(sessions, &mut queries, limits)
+    answer(sessions, &mut batch.queries, limits)
+}
+
+/// Collects questions, so that many of them share one walk.
+struct Batch<'a> {
+    sessions: &'a Sessions,
+    limits: &'a Limits,
+    progress: Progress<'a>,
+    queries: Vec<Query>,
+    /// A buffer for the writes that the current reader has seen. See [`see`].
+    newest: Vec<Option<(Node, Node)>>,
+}
+
+impl Batch<'_> {
+    /// Adds the questions about the suspect reads of one node, and answers the batch whenever it is full.
+    fn ask(
+        &mut self,
+        reader: Node,
+        suspects: &[(Node, u32, Node)],
+        seen_before: &[Option<(Node, Node)>],
+    ) -> Result<Option<Violation>, Stopped> {
+        seen_before.clone_into(&mut self.newest);
+        let reads = self.sessions.reads(reader);
+        let mut done = 0;
+        for (until, key, source) in in_order_of(reads, suspects) {
+            self.progress.step()?;
+
+            // Later reads of the same transaction say nothing about what this one had to show.
+            see(self.sessions, reader, &reads[done..until], &mut self.newest);
+            done = until;
+            let seen = self.newest.iter().flatten();
+            self.queries.extend(seen.map(|&(top, seen_by)| Query { top, seen_by, reader, key, source }));
+
+            if self.queries.len() >= BATCH {
+                if let Some(found) = answer(self.sessions, &mut self.queries, self.limits)? {
+                    return Ok(Some(found));
+                }
+                self.queries.clear();
+            }
+        }
+        Ok(None)
+    }
 }
 
 /// Sorts the suspects of one node. Each gets the number of its `reads` up to the last one with that key and source.

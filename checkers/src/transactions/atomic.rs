@@ -124,44 +124,62 @@ impl Reads<'_, '_> {
             let last = micro.of(row).filter(|&at| micro.is_final(at as u32));
             self.writes_of_large.extend(last.map(|at| (row, micro.key[at])));
         }
+
         let mut outer: Vec<usize> = Vec::new();
         for row in 0..micro.rows() {
             allowance.check_time(row as usize)?;
-            outer.clear();
-            for at in micro.of(row).filter(|&at| micro.kind[at] == micro::Kind::Read) {
-                let before = micro.previous[at];
-                self.is_outer[at] = before == NONE || self.is_outer[before as usize];
-                if self.is_outer[at] {
-                    outer.push(at);
-                }
-            }
-            if outer.len() < 2 {
-                continue;
-            }
-            for &at in &outer {
-                self.read_by[micro.key[at] as usize] = (row, at, self.source(at));
-            }
-            for &seen in &outer {
-                let Source::Row(writer) = self.source(seen) else { continue };
-                if writer == row || self.compared_for[writer as usize] == row {
-                    continue;
-                }
-                self.compared_for[writer as usize] = row;
-                let writes = micro.of(writer);
-                if writes.len() <= LARGE.max(outer.len()) {
-                    for write in writes.filter(|&at| micro.is_final(at as u32)) {
-                        self.compare(row, seen, writer, micro.key[write]);
-                    }
-                } else {
-                    for &at in &outer {
-                        if self.writes_of_large.contains(&(writer, micro.key[at])) {
-                            self.compare(row, seen, writer, micro.key[at]);
-                        }
-                    }
-                }
+            self.find_outer_reads(row, &mut outer);
+            // It takes one read to observe a transaction, and another one to miss it.
+            if outer.len() >= 2 {
+                self.compare_with_sources(row, &outer);
             }
         }
         Ok(())
+    }
+
+    /// Replaces `outer` by the reads of keys that the transaction has not written before.
+    fn find_outer_reads(&mut self, row: u32, outer: &mut Vec<usize>) {
+        let micro = self.micro;
+        outer.clear();
+        for at in micro.of(row).filter(|&at| micro.kind[at] == micro::Kind::Read) {
+            let before = micro.previous[at];
+            self.is_outer[at] = before == NONE || self.is_outer[before as usize];
+            if self.is_outer[at] {
+                outer.push(at);
+            }
+        }
+    }
+
+    /// Compares the `outer` reads of a transaction with each transaction that it observed, once.
+    fn compare_with_sources(&mut self, row: u32, outer: &[usize]) {
+        for &at in outer {
+            self.read_by[self.micro.key[at] as usize] = (row, at, self.source(at));
+        }
+
+        for &seen in outer {
+            let Source::Row(writer) = self.source(seen) else { continue };
+            if writer != row && self.compared_for[writer as usize] != row {
+                self.compared_for[writer as usize] = row;
+                self.compare_common_keys(row, seen, writer, outer);
+            }
+        }
+    }
+
+    /// Finds the keys that `writer` wrote and `row` read, by scanning the smaller of the two, and compares their reads.
+    fn compare_common_keys(&mut self, row: u32, seen: usize, writer: u32, outer: &[usize]) {
+        let micro = self.micro;
+        if micro.of(writer).len() <= LARGE.max(outer.len()) {
+            for write in micro.of(writer).filter(|&at| micro.is_final(at as u32)) {
+                self.compare(row, seen, writer, micro.key[write]);
+            }
+            return;
+        }
+
+        for &read in outer {
+            if self.writes_of_large.contains(&(writer, micro.key[read])) {
+                self.compare(row, seen, writer, micro.key[read]);
+            }
+        }
     }
 
     /// Returns the transaction that observed `step.from` and read the key from `step.to`.

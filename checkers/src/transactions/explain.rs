@@ -59,12 +59,13 @@ impl Explainer<'_, '_> {
 
     /// Says why one transaction came before the other.
     pub(crate) fn reason(&self, step: &Dependency, reader: u32) -> String {
-        let (from, to) = (self.name(step.from), self.name(step.to));
+        let from = self.name(step.from);
+        let to = self.name(step.to);
         let verb = match self.workload {
             Workload::ListAppend => "appended",
             Workload::RwRegister => "wrote",
         };
-        let key = || self.micro.key_value(step.key);
+
         match step.kind {
             Kind::Process => {
                 let process = self.history.operation(OperationId(step.from)).client();
@@ -72,32 +73,38 @@ impl Explainer<'_, '_> {
             }
             Kind::RealTime => format!("{from} had completed before {to} began"),
             Kind::WriteWrite => {
-                let (earlier, later) = (self.written(step.from, step.key), self.written(step.to, step.key));
-                match self.read_without(step) {
-                    Some(at) => format!(
-                        "{} read {} from key {}, with {earlier} of {from} but without {later}, so {to} appended after it",
-                        self.name(self.micro.row_of(at as u32)),
-                        self.value_at(at),
-                        key()
-                    ),
-                    None => format!("{from} {verb} {earlier} to key {}, and {to} {verb} {later} after it", key()),
-                }
+                let key = self.key(step.key);
+                let earlier = self.written(step.from, step.key);
+                let later = self.written(step.to, step.key);
+                let Some(at) = self.read_without(step) else {
+                    return format!("{from} {verb} {earlier} to key {key}, and {to} {verb} {later} after it");
+                };
+
+                let reader = self.name(self.micro.row_of(at as u32));
+                let read = self.value_at(at);
+                format!(
+                    "{reader} read {read} from key {key}, with {earlier} of {from} but without {later}, so {to} appended after it"
+                )
             }
             Kind::WriteRead => {
+                let key = self.key(step.key);
                 let written = self.written(step.from, step.key);
                 let read = self.value_read_where(step.to, step.key, |source| source == Some(step.from));
-                format!("{to} read {read} from key {}, after {from} {verb} {written}", key())
+                format!("{to} read {read} from key {key}, after {from} {verb} {written}")
             }
             Kind::ReadWrite => {
+                let key = self.key(step.key);
                 let read = self.value_read_where(step.from, step.key, |source| source != Some(step.to));
                 let written = self.written(step.to, step.key);
-                format!("{from} read {read} from key {}, before {to} {verb} {written}", key())
+                format!("{from} read {read} from key {key}, before {to} {verb} {written}")
             }
-            Kind::Seen => format!(
-                "{} saw {from}, but read key {} from {to}, although {from} wrote it too: so {from} came before {to}",
-                self.name(reader),
-                key()
-            ),
+            Kind::Seen => {
+                let key = self.key(step.key);
+                let reader = self.name(reader);
+                format!(
+                    "{reader} saw {from}, but read key {key} from {to}, although {from} wrote it too: so {from} came before {to}"
+                )
+            }
             Kind::Onward => unreachable!("a cycle is reduced to edges between transactions"),
         }
     }

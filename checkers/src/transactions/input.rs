@@ -45,30 +45,43 @@ impl Workload {
     /// Guesses the workload from the first micro-operation that is specific to one. Returns `None` if there is none.
     pub fn guess(history: &History) -> Option<Workload> {
         let transactions = || history.operations().filter(|operation| operation.function() == "txn");
-        let of = |value: &Value, guess: fn(&str, Option<&Value>) -> Option<Workload>| {
-            let Value::List(items) = value else { return None };
-            items.iter().find_map(|item| match item {
-                Value::List(parts) => match parts.first() {
-                    Some(Value::Text(word)) => guess(word, parts.get(2)),
-                    _ => None,
-                },
-                _ => None,
-            })
-        };
-        let by_writes = |word: &str, _: Option<&Value>| match word {
+
+        let mut invoked = transactions().flat_map(|operation| micro_operations(operation.argument()));
+        if let Some(workload) = invoked.find_map(Workload::from_write) {
+            return Some(workload);
+        }
+
+        // Without writes, the values that were read may decide.
+        transactions().flat_map(|operation| micro_operations(operation.result())).find_map(Workload::from_read)
+    }
+
+    fn from_write(micro_operation: &[Value]) -> Option<Workload> {
+        let [Value::Text(word), ..] = micro_operation else { return None };
+        match &**word {
             "append" => Some(Workload::ListAppend),
             "w" => Some(Workload::RwRegister),
             _ => None,
-        };
-        // Without writes, the values that were read may decide.
-        let by_reads = |word: &str, value: Option<&Value>| match value {
-            Some(Value::List(_)) if word == "r" => Some(Workload::ListAppend),
-            Some(value) if word == "r" && *value != Value::Nil => Some(Workload::RwRegister),
-            _ => None,
-        };
-        let by_writes = transactions().find_map(|operation| of(operation.argument(), by_writes));
-        by_writes.or_else(|| transactions().find_map(|operation| of(operation.result(), by_reads)))
+        }
     }
+
+    fn from_read(micro_operation: &[Value]) -> Option<Workload> {
+        let [Value::Text(word), _, value, ..] = micro_operation else { return None };
+        match (&**word, value) {
+            ("r", Value::Nil) => None,
+            ("r", Value::List(_)) => Some(Workload::ListAppend),
+            ("r", _) => Some(Workload::RwRegister),
+            _ => None,
+        }
+    }
+}
+
+/// Returns the parts of each micro-operation. Anything other than a list counts as empty.
+fn micro_operations(transaction: &Value) -> impl Iterator<Item = &[Value]> {
+    items(transaction).iter().map(items)
+}
+
+fn items(value: &Value) -> &[Value] {
+    if let Value::List(items) = value { items } else { &[] }
 }
 
 /// Additional sources for the version order of a register: guarantees of the system that the history alone does not

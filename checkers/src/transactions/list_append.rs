@@ -176,30 +176,35 @@ impl<'h> Lists<'_, 'h> {
 
     /// Finds the writes behind the longest reads.
     fn orders(&mut self) {
-        for id in 0..self.keys.len() {
-            let longest = self.keys[id].longest;
+        for id in 0..self.keys.len() as u32 {
+            let longest = self.keys[id as usize].longest;
             let mut order = Vec::with_capacity(longest.len());
             for element in longest {
-                let write = self.write_of(id as u32, element);
-                if write != NONE {
-                    if self.position[write as usize] != NONE {
-                        self.keys[id].is_flawed = true;
-                        let (reader, writer) = (self.keys[id].reader, self.writer[write as usize]);
-                        let (one, name) = (index(self.history, reader), self.micro.key_value(id as u32));
-                        self.found.add("duplicate-elements", &[reader, writer], || {
-                            format!(
-                                "transaction #{one} read {element} twice from key {name}, although it was appended only once"
-                            )
-                        });
-                        continue;
-                    }
+                let write = self.write_of(id, element);
+                if write == NONE {
+                    order.push(NONE);
+                } else if self.position[write as usize] == NONE {
                     self.position[write as usize] = order.len() as u32;
+                    order.push(write);
+                } else {
+                    self.report_duplicate(id, element, write);
                 }
-                order.push(write);
             }
-            self.check_own_order(id as u32, &order);
-            self.keys[id].order = order;
+
+            self.check_own_order(id, &order);
+            self.keys[id as usize].order = order;
         }
+    }
+
+    fn report_duplicate(&mut self, id: u32, element: Item<'_>, write: u32) {
+        let key = &mut self.keys[id as usize];
+        key.is_flawed = true;
+
+        let reader = index(self.history, key.reader);
+        let name = self.micro.key_value(id);
+        self.found.add("duplicate-elements", &[key.reader, self.writer[write as usize]], || {
+            format!("transaction #{reader} read {element} twice from key {name}, although it was appended only once")
+        });
     }
 
     /// Checks that the elements of each transaction are in the order in which it appended them.
@@ -253,36 +258,52 @@ impl<'h> Lists<'_, 'h> {
     /// Adds the dependencies between appends, and finds appends after those of failed transactions.
     fn overwrites(&mut self) {
         for id in 0..self.keys.len() as u32 {
-            let key = &self.keys[id as usize];
-            let (mut last, mut failed) = (NONE, NONE);
-            for &write in key.order.iter().filter(|write| **write != NONE) {
-                let row = self.writer[write as usize];
-                if !self.took_effect[row as usize] {
-                    failed = row;
-                    continue;
-                }
-                if failed != NONE {
-                    let (one, two) = (index(self.history, row), index(self.history, failed));
-                    let name = self.micro.key_value(id);
-                    self.found.add("dirty-update", &[row, failed], || {
-                        format!("transaction #{one} appended to key {name} after an element of #{two}, which failed")
-                    });
-                }
-                if last != NONE && last != row {
-                    self.dependencies.push(Dependency { from: last, to: row, kind: Kind::WriteWrite, key: id });
-                }
-                last = row;
-            }
-            let mut unread: Vec<u32> = key.unread.iter().map(|&write| self.writer[write as usize]).collect();
-            unread.dedup();
-            if last != NONE {
-                let others = unread.iter().filter(|to| **to != last);
-                let ww = |&to| Dependency { from: last, to, kind: Kind::WriteWrite, key: id };
-                self.dependencies.extend(others.map(ww));
-            }
-            let mut fans = Fans { edges: &mut self.dependencies, nodes: &mut self.nodes };
-            fans.add(&key.readers, &unread, id);
+            let last = self.order_read_appends(id);
+            self.order_unread_appends(id, last);
         }
+    }
+
+    /// Orders the writers of the longest read of a key. Returns the last one that took effect, or [`NONE`].
+    fn order_read_appends(&mut self, id: u32) -> u32 {
+        let mut last = NONE;
+        let mut failed = NONE;
+        for &write in self.keys[id as usize].order.iter().filter(|write| **write != NONE) {
+            let row = self.writer[write as usize];
+            if !self.took_effect[row as usize] {
+                failed = row;
+                continue;
+            }
+
+            if failed != NONE {
+                let later = index(self.history, row);
+                let earlier = index(self.history, failed);
+                let name = self.micro.key_value(id);
+                self.found.add("dirty-update", &[row, failed], || {
+                    format!("transaction #{later} appended to key {name} after an element of #{earlier}, which failed")
+                });
+            }
+
+            if last != NONE && last != row {
+                self.dependencies.push(Dependency { from: last, to: row, kind: Kind::WriteWrite, key: id });
+            }
+            last = row;
+        }
+        last
+    }
+
+    /// An append that was never read comes after the `last` writer of the longest list, and after its readers.
+    fn order_unread_appends(&mut self, id: u32, last: u32) {
+        let key = &self.keys[id as usize];
+        let mut unread: Vec<u32> = key.unread.iter().map(|&write| self.writer[write as usize]).collect();
+        unread.dedup();
+
+        if last != NONE {
+            let others = unread.iter().filter(|to| **to != last);
+            self.dependencies.extend(others.map(|&to| Dependency { from: last, to, kind: Kind::WriteWrite, key: id }));
+        }
+
+        let mut fans = Fans { edges: &mut self.dependencies, nodes: &mut self.nodes };
+        fans.add(&key.readers, &unread, id);
     }
 
     /// Applies guarantees of the system for each key: a transaction finds at least the list that earlier transactions

@@ -127,44 +127,39 @@ impl<'h> MicroOperations<'h> {
         has_nil: bool,
         last_on_key: &mut Vec<u32>,
     ) -> Result<(), TransactionMismatch> {
-        let is_known = operation.outcome() == Outcome::Ok && operation.result_id() != ValueId::NIL;
-        let value = if is_known { operation.result_id() } else { operation.argument_id() };
-        let wrong = |found: Item<'_>, expected| TransactionMismatch::Malformed {
-            index: operation.index(),
-            found: found.to_string().chars().take(80).collect(),
-            expected,
-        };
+        // Without a result, the invocation still shows the writes.
+        let has_result = operation.outcome() == Outcome::Ok && operation.result_id() != ValueId::NIL;
+        let value = if has_result { operation.result_id() } else { operation.argument_id() };
         let items = match history.item(value) {
             Item::List(items) => items,
             Item::Nil => return Ok(()),
-            other => return Err(wrong(other, "a list of micro-operations")),
+            other => return Err(malformed(operation, other, "a list of micro-operations")),
         };
+
         for item in items {
-            let Some((word, key, value)) = parts(item) else { return Err(wrong(item, EXPECTED)) };
-            match (word, workload) {
-                ("r", _) if !is_known => {}
-                ("r", Workload::RwRegister) if !has_nil && matches!(value, None | Some(Item::Nil)) => {}
-                ("r", Workload::RwRegister) => {
+            let Some((word, key, value)) = parts(item) else { return Err(malformed(operation, item, EXPECTED)) };
+            match (word, workload, value) {
+                ("r", _, _) if !has_result => {}
+                // No register ever held nil, so the result of this read was not recorded.
+                ("r", Workload::RwRegister, None | Some(Item::Nil)) if !has_nil => {}
+                ("r", Workload::RwRegister, _) => {
                     let id = self.number_of(value.unwrap_or(Item::Nil));
                     self.push(Kind::Read, key, id, last_on_key);
                 }
-                ("r", Workload::ListAppend) => {
-                    let list = match value {
-                        None | Some(Item::Nil) => List::default(),
-                        Some(Item::List(list)) => list,
-                        _ => return Err(wrong(item, "a list of appended values, or nil")),
+                ("r", Workload::ListAppend, _) => {
+                    let Some(list) = list_read(value) else {
+                        return Err(malformed(operation, item, "a list of appended values, or nil"));
                     };
                     let at = self.lists.len() as u32;
                     self.lists.push(list);
                     self.push(Kind::Read, key, at, last_on_key);
                 }
-                ("append", Workload::ListAppend) | ("w", Workload::RwRegister) => {
-                    let Some(value) = value else { return Err(wrong(item, EXPECTED)) };
+                ("append", Workload::ListAppend, Some(value)) | ("w", Workload::RwRegister, Some(value)) => {
                     let id = self.number_of(value);
                     let at = self.push(Kind::Write, key, id, last_on_key);
                     self.note_write(history, workload, at)?;
                 }
-                _ => return Err(wrong(item, EXPECTED)),
+                _ => return Err(malformed(operation, item, EXPECTED)),
             }
         }
         Ok(())
@@ -386,6 +381,22 @@ fn parts(item: Item<'_>) -> Option<(&str, Item<'_>, Option<Item<'_>>)> {
         (2 | 3, Some(Item::Text(word)), Some(key)) => Some((word, key, items.next())),
         _ => None,
     }
+}
+
+/// Returns the list that a read returned, in which nil counts as empty. `None` for any other value.
+#[inline(always)]
+fn list_read(value: Option<Item<'_>>) -> Option<List<'_>> {
+    match value {
+        None | Some(Item::Nil) => Some(List::default()),
+        Some(Item::List(list)) => Some(list),
+        Some(_) => None,
+    }
+}
+
+#[cold]
+fn malformed(operation: Operation<'_>, found: Item<'_>, expected: &'static str) -> TransactionMismatch {
+    let found = found.to_string().chars().take(80).collect();
+    TransactionMismatch::Malformed { index: operation.index(), found, expected }
 }
 
 const EXPECTED: &str = "micro-operations of one kind: [\"append\", key, value] and [\"r\", key, list], or [\"w\", key, value] and [\"r\", key, value]";

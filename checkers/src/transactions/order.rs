@@ -23,49 +23,51 @@ pub(super) fn real_time(history: &History, took_effect: &[bool], mut nodes: u32)
     if !history.has_real_time() {
         return (Vec::new(), nodes);
     }
-    let mut at = vec![NONE; history.event_count() as usize];
-    for operation in history.operations().filter(|operation| took_effect[operation.id().row()]) {
-        at[operation.invoked() as usize] = operation.id().0;
-        // A transaction that ended as `info` may take effect later.
-        if operation.outcome() == Outcome::Ok && operation.completed() != NEVER {
-            at[operation.completed() as usize] = operation.id().0;
-        }
-    }
+
     let mut edges = Vec::with_capacity(3 * history.len());
     let mut instant = None;
     // True if nothing has begun since the last instant. A transaction that ends now can then share it.
     let mut is_fresh = false;
-    for (position, row) in at.into_iter().enumerate().filter(|(_, row)| *row != NONE) {
-        if history.operation(OperationId(row)).invoked() as usize == position {
-            if let Some(instant) = instant {
-                edges.push(onward(instant, row));
-            }
+    for (position, row) in rows_by_event(history, took_effect).into_iter().enumerate().filter(|(_, row)| *row != NONE) {
+        let begins = history.operation(OperationId(row)).invoked() as usize == position;
+        if begins {
+            edges.extend(instant.map(|instant| onward(instant, row)));
             is_fresh = false;
             continue;
         }
-        let now = match instant {
-            Some(instant) if is_fresh => instant,
-            earlier => {
-                if let Some(earlier) = earlier {
-                    edges.push(onward(earlier, nodes));
-                }
-                nodes += 1;
-                nodes - 1
-            }
-        };
-        edges.push(Dependency { from: row, to: now, kind: Kind::RealTime, key: NONE });
-        (instant, is_fresh) = (Some(now), true);
+
+        if !is_fresh {
+            edges.extend(instant.map(|earlier| onward(earlier, nodes)));
+            instant = Some(nodes);
+            nodes += 1;
+            is_fresh = true;
+        }
+        edges.extend(instant.map(|now| Dependency { from: row, to: now, kind: Kind::RealTime, key: NONE }));
     }
 
+    // With ties, the operations of a process overlap by position, although one ended before the next began.
     if history.has_ties() {
         let (ties, all_nodes) = process(history, took_effect, nodes);
-        let in_time = |edge: Dependency| {
-            if edge.kind == Kind::Process { Dependency { kind: Kind::RealTime, ..edge } } else { edge }
-        };
-        edges.extend(ties.into_iter().map(in_time));
+        edges.extend(ties.into_iter().map(|edge| match edge.kind {
+            Kind::Process => Dependency { kind: Kind::RealTime, ..edge },
+            _ => edge,
+        }));
         nodes = all_nodes;
     }
     (edges, nodes)
+}
+
+/// Returns for each event the transaction that begins or certainly ends there, or [`NONE`].
+fn rows_by_event(history: &History, took_effect: &[bool]) -> Vec<u32> {
+    let mut rows = vec![NONE; history.event_count() as usize];
+    for operation in history.operations().filter(|operation| took_effect[operation.id().row()]) {
+        rows[operation.invoked() as usize] = operation.id().0;
+        // A transaction that ended as `info` may take effect later.
+        if operation.outcome() == Outcome::Ok && operation.completed() != NEVER {
+            rows[operation.completed() as usize] = operation.id().0;
+        }
+    }
+    rows
 }
 
 /// Returns the process-order edges among the transactions that took effect, and the number of nodes including the
@@ -97,6 +99,6 @@ pub(super) fn process(history: &History, took_effect: &[bool], mut nodes: u32) -
     (edges, nodes)
 }
 
-fn onward(from: u32, to: u32) -> Dependency {
+pub(super) fn onward(from: u32, to: u32) -> Dependency {
     Dependency { from, to, kind: Kind::Onward, key: NONE }
 }

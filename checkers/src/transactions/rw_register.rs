@@ -210,26 +210,29 @@ impl Registers<'_, '_> {
 
     /// Checks a read of a value that was written several times: reports it if no write is a possible source.
     fn judge_repeated(&mut self, at: usize, writes: &[u32]) {
-        let (history, micro) = (self.history, self.micro);
-        let (key, element, row) = (micro.key[at], micro.value[at], self.row[at]);
-        let is_own = |write: &u32| self.row[*write as usize] == row && (*write as usize) < at;
-        let others = || writes.iter().filter(|write| self.row[**write as usize] != row);
-        if writes.iter().any(is_own) || others().any(|write| micro.is_final(*write)) {
+        if writes.iter().any(|&write| self.is_possible_source(write, at)) {
             return;
         }
-        let (one, name) = (index(history, row), micro.key_value(key));
-        let value = micro.element(element);
-        match others().next() {
-            Some(&write) => {
-                let writer = self.row[write as usize];
-                self.found.add_read("G1b", [row, writer], || {
-                    format!("transaction #{one} read {value} from key {name}, although every transaction that wrote it then overwrote it")
-                });
-            }
+
+        let row = self.row[at];
+        let reader = index(self.history, row);
+        let name = self.micro.key_value(self.micro.key[at]);
+        let value = self.micro.element(self.micro.value[at]);
+        let other_writer = writes.iter().map(|&write| self.row[write as usize]).find(|&writer| writer != row);
+        match other_writer {
+            Some(writer) => self.found.add_read("G1b", [row, writer], || {
+                format!("transaction #{reader} read {value} from key {name}, although every transaction that wrote it then overwrote it")
+            }),
             None => self.found.add("future-read", &[row], || {
-                format!("transaction #{one} read {value} from key {name}, which it wrote only later")
+                format!("transaction #{reader} read {value} from key {name}, which it wrote only later")
             }),
         }
+    }
+
+    /// A read can return an earlier write of its own transaction, or a final write of another one.
+    fn is_possible_source(&self, write: u32, read: usize) -> bool {
+        let is_own = self.row[write as usize] == self.row[read];
+        if is_own { (write as usize) < read } else { self.micro.is_final(write) }
     }
 
     fn find_garbage_reads(&mut self) {

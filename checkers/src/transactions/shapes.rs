@@ -32,7 +32,7 @@ use std::collections::VecDeque;
 use crate::levels::{Level, weakest_ruled_out};
 
 use super::NONE;
-use super::allowance::Allowance;
+use super::allowance::{Allowance, Late};
 use super::cycles::{Cycle, Cyclic, Part, renamed, rule};
 use super::dependencies::{Dependency, Graph, Kind};
 use super::search::{Rule, Shape};
@@ -80,6 +80,10 @@ const FRACTURED: &str = "fractured-update";
 /// A place in the search for a fractured update: an edge, and whether the walk has left the key of the first edge.
 type Place = usize;
 
+fn place_at(edge: u32, has_left: bool) -> Place {
+    2 * edge as Place + usize::from(has_left)
+}
+
 /// Looks for a cycle `rw(x) ww(x)* ww(y)+`. The places of this search are edges, because the key of the last part
 /// matters.
 ///
@@ -90,51 +94,94 @@ fn fractured_update(cyclic: &Cyclic, allowance: &mut Allowance) -> Option<Cycle>
     if !allowance.may_begin("the search for fractured updates", 24 * edges.len(), weakest_ruled_out(FRACTURED)) {
         return None;
     }
-    let mut reached = vec![NONE; 2 * edges.len()];
-    let mut by: Vec<Place> = vec![Place::MAX; 2 * edges.len()];
-    let (mut round, mut visits) = (0, 0_u64);
+
+    let mut search = FractureSearch {
+        graph: &graph,
+        reached_in: vec![NONE; 2 * edges.len()],
+        reached_from: vec![Place::MAX; 2 * edges.len()],
+        round: 0,
+        visits: 0,
+    };
     for start in (0..graph.nodes() as u32).filter(|&node| original[node as usize] < cyclic.transactions()) {
         for first in graph.edges(start).filter(|&edge| graph.kind(edge) == Kind::ReadWrite) {
-            round += 1;
-            let mut queue = VecDeque::from([2 * first as Place]);
-            reached[2 * first as Place] = round;
-            by[2 * first as Place] = Place::MAX;
-            while let Some(place) = queue.pop_front() {
-                let (edge, has_left) = (place as u32 / 2, place % 2 == 1);
-                let node = graph.to(edge);
-                if node == start {
-                    if has_left {
-                        let steps = renamed(walk(&graph, start, place, &by), &original);
-                        return Some(Cycle { name: FRACTURED, steps });
-                    }
-                    continue;
+            match search.way_back(start, first, allowance) {
+                Ok(Some(end)) => {
+                    let steps = renamed(walk(&graph, start, end, &search.reached_from), &original);
+                    return Some(Cycle { name: FRACTURED, steps });
                 }
-                for next in graph.edges(node) {
-                    visits += 1;
-                    if visits.is_multiple_of(1 << 16) && allowance.is_late() {
-                        allowance.skip_anomaly(FRACTURED, visits);
-                        return None;
-                    }
-                    let leaves = match graph.kind(next) {
-                        Kind::Onward => has_left,
-                        Kind::WriteWrite if has_left && graph.key(next) != graph.key(edge) => continue,
-                        Kind::WriteWrite => has_left || graph.key(next) != graph.key(first),
-                        _ => continue,
-                    };
-                    let to = 2 * next as Place + usize::from(leaves);
-                    if reached[to] != round {
-                        (reached[to], by[to]) = (round, place);
-                        queue.push_back(to);
-                    }
+                Ok(None) if search.may_continue(allowance) => {}
+                Ok(None) | Err(Late) => {
+                    allowance.skip_anomaly(FRACTURED, search.visits);
+                    return None;
                 }
-            }
-            if visits > allowance.visits || round.is_multiple_of(1 << 10) && allowance.is_late() {
-                allowance.skip_anomaly(FRACTURED, visits);
-                return None;
             }
         }
     }
     None
+}
+
+/// Breadth-first searches for a fractured update, one round for each rw edge.
+struct FractureSearch<'a> {
+    graph: &'a Graph,
+    /// For each place: the last round that reached it. So nothing has to be cleared between rounds.
+    reached_in: Vec<u32>,
+    /// For each place: the one before it in that round, or `Place::MAX` for the first.
+    reached_from: Vec<Place>,
+    round: u32,
+    visits: u64,
+}
+
+impl FractureSearch<'_> {
+    /// Returns the last place of a cycle that leaves `start` by the rw edge `first`.
+    fn way_back(&mut self, start: u32, first: u32, allowance: &Allowance) -> Result<Option<Place>, Late> {
+        let graph = self.graph;
+        let begin = place_at(first, false);
+        self.round += 1;
+        self.reach(begin, Place::MAX);
+
+        let mut queue = VecDeque::from([begin]);
+        while let Some(place) = queue.pop_front() {
+            let edge = place as u32 / 2;
+            let has_left = place % 2 == 1;
+            let node = graph.to(edge);
+            if node == start && has_left {
+                return Ok(Some(place));
+            }
+            if node == start {
+                continue;
+            }
+
+            for next in graph.edges(node) {
+                self.visits += 1;
+                if self.visits.is_multiple_of(1 << 16) && allowance.is_late() {
+                    return Err(Late);
+                }
+
+                let to = match graph.kind(next) {
+                    Kind::Onward => place_at(next, has_left),
+                    // After the walk has left the first key, it stays on the second one.
+                    Kind::WriteWrite if has_left && graph.key(next) != graph.key(edge) => continue,
+                    Kind::WriteWrite => place_at(next, has_left || graph.key(next) != graph.key(first)),
+                    _ => continue,
+                };
+                if self.reached_in[to] != self.round {
+                    self.reach(to, place);
+                    queue.push_back(to);
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn reach(&mut self, place: Place, from: Place) {
+        self.reached_in[place] = self.round;
+        self.reached_from[place] = from;
+    }
+
+    fn may_continue(&self, allowance: &Allowance) -> bool {
+        let reads_clock = self.round.is_multiple_of(1 << 10);
+        self.visits <= allowance.visits && !(reads_clock && allowance.is_late())
+    }
 }
 
 fn walk(graph: &Graph, start: u32, end: Place, by: &[Place]) -> Vec<Dependency> {

@@ -5,7 +5,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use crate::History;
 use crate::causal::accesses::{Accesses, Kind};
 use crate::causal::sessions::NONE;
-use crate::history::{EventPosition, NEVER, Outcome};
+use crate::history::{EventPosition, NEVER, Operation, Outcome};
 
 /// The number of a pair of a key and a value.
 pub(super) type Version = u32;
@@ -40,41 +40,66 @@ impl Steps {
         if accesses.transactions {
             return None;
         }
-        let mut versions: FxHashMap<(u32, u32), Version> = FxHashMap::default();
-        let mut version = |key: u32, value: u32| {
-            let next = versions.len() as Version;
-            *versions.entry((key, value)).or_insert(next)
-        };
-        let possible = || history.operations().filter(|operation| operation.outcome() != Outcome::Fail);
-        let writes = possible().flat_map(|one| accesses.row(one.id().0)).filter(|access| access.kind == Kind::Write);
-        let emptied: FxHashSet<u32> = writes.filter(|write| write.value == accesses.nil).map(|one| one.key).collect();
+
+        let emptied = emptied_keys(history, accesses);
+        let mut versions = VersionNumbers::default();
         let mut all: Vec<Step> = Vec::new();
-        let mut last: FxHashMap<u32, StepId> = FxHashMap::default();
-        for operation in possible() {
+        let mut last_by_process: FxHashMap<u32, StepId> = FxHashMap::default();
+        for operation in possible_operations(history) {
             let row = accesses.row(operation.id().0);
-            let of_kind = |kind| row.iter().find(|access| access.kind == kind);
+            let read = row.iter().find(|access| access.kind == Kind::Read);
+            let write = row.iter().find(|access| access.kind == Kind::Write);
             let is_ok = operation.outcome() == Outcome::Ok;
-            let (read, write) = (of_kind(Kind::Read), of_kind(Kind::Write));
+
+            // A read without a result constrains nothing. Nil is no result if the key never held it.
             let is_unrecorded = read.is_some_and(|read| {
                 read.value == accesses.nil && read.value != initial && !emptied.contains(&read.key)
             });
             if write.is_none() && (!is_ok || is_unrecorded) {
                 continue;
             }
-            let (id, previous) = (all.len() as StepId, last.get(&operation.process()).copied().unwrap_or(NONE));
+
+            let id = all.len() as StepId;
+            let previous = last_by_process.get(&operation.process()).copied().unwrap_or(NONE);
             all.push(Step {
                 key: row[0].key,
-                needs: read.map(|read| version(read.key, read.value)),
-                leaves: write.map(|write| version(write.key, write.value)),
+                needs: read.map(|read| versions.number(read.key, read.value)),
+                leaves: write.map(|write| versions.number(write.key, write.value)),
                 invoked: operation.invoked(),
                 completed: if is_ok { operation.completed() } else { NEVER },
                 previous,
                 next: NONE,
             });
-            if is_ok && last.insert(operation.process(), id).is_some() {
+            if is_ok && let Some(previous) = last_by_process.insert(operation.process(), id) {
                 all[previous as usize].next = id;
             }
         }
-        Some(Steps { all, initial: (0..accesses.keys.len() as u32).map(|key| version(key, initial)).collect() })
+
+        let initial = (0..accesses.keys.len() as u32).map(|key| versions.number(key, initial)).collect();
+        Some(Steps { all, initial })
     }
+}
+
+/// Numbers the pairs of a key and a value in the order of their first use.
+#[derive(Default)]
+struct VersionNumbers(FxHashMap<(u32, u32), Version>);
+
+impl VersionNumbers {
+    fn number(&mut self, key: u32, value: u32) -> Version {
+        let next = self.0.len() as Version;
+        *self.0.entry((key, value)).or_insert(next)
+    }
+}
+
+fn possible_operations(history: &History) -> impl Iterator<Item = Operation<'_>> {
+    history.operations().filter(|operation| operation.outcome() != Outcome::Fail)
+}
+
+/// Returns the keys to which some operation may have written nil.
+fn emptied_keys(history: &History, accesses: &Accesses) -> FxHashSet<u32> {
+    possible_operations(history)
+        .flat_map(|operation| accesses.row(operation.id().0))
+        .filter(|access| access.kind == Kind::Write && access.value == accesses.nil)
+        .map(|write| write.key)
+        .collect()
 }

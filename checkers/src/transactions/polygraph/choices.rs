@@ -15,7 +15,7 @@ use super::reach::{Reach, sorted};
 use super::saturation::{End, Pair, Problem, Saturation};
 use super::shape::{Overwritten, Updates};
 use super::solver::{Ending, Literal, Solver};
-use super::versions::INITIAL;
+use super::versions::{INITIAL, Read};
 
 /// True if the first of two writers of a key comes first.
 #[derive(Clone, Copy, Debug)]
@@ -192,37 +192,35 @@ impl<'a, 's> Choices<'a, 's> {
     /// before the version that the update read.
     fn add_updates(&mut self, allowance: &Allowance) -> Result<(), String> {
         let saturation = self.saturation;
-        let versions = saturation.problem.versions;
-        for (at, read) in (0..).zip(versions.reads()) {
-            let unseen = saturation.possibly_lost(at);
-            let seen = self.possibly_seen(at);
-            if unseen.is_empty() && seen.is_empty() {
+        for (at, read) in (0..).zip(saturation.problem.versions.reads()) {
+            let possibly_lost = saturation.possibly_lost(at);
+            let possibly_seen = self.possibly_seen(at);
+            if possibly_lost.is_empty() && possibly_seen.is_empty() {
                 continue;
             }
-            let sources = match saturation.sources[at as usize] {
-                Some(source) => vec![(None, source)],
-                None => {
-                    self.possible_sources(at).into_iter().map(|(literal, source)| (Some(literal), source)).collect()
-                }
-            };
-            for (shows, source) in sources {
+
+            for (is_chosen, source) in self.sources_of(at) {
                 self.fit(allowance, 0)?;
-                let shows: Vec<Literal> = shows.map(|literal| !literal).into_iter().collect();
-                for &unseen in unseen.iter().filter(|unseen| **unseen != source) {
-                    match self.earlier(read.key, unseen, read.row) {
-                        Earlier::Known(false) => {}
-                        Earlier::Known(true) => self.add_update(&shows, read.key, unseen, source),
-                        Earlier::If(literal) => {
-                            self.add_update(&[&shows[..], &[!literal]].concat(), read.key, unseen, source);
-                        }
-                    }
+
+                // The clauses apply only if the read has this source.
+                let unless: Vec<Literal> = is_chosen.map(|literal| !literal).into_iter().collect();
+                for &writer in possibly_lost.iter().filter(|writer| **writer != source) {
+                    self.add_update_if_earlier(&unless, read, writer, source);
                 }
-                for &(literal, seen) in seen.iter().filter(|(_, seen)| *seen != source) {
-                    self.add_update(&[&shows[..], &[!literal]].concat(), read.key, seen, source);
+                for &(is_seen, writer) in possibly_seen.iter().filter(|(_, writer)| *writer != source) {
+                    self.add_update(&[&unless[..], &[!is_seen]].concat(), read.key, writer, source);
                 }
             }
         }
         Ok(())
+    }
+
+    /// Returns the possible sources of any read. A certain source has no literal.
+    fn sources_of(&self, read: u32) -> Vec<(Option<Literal>, u32)> {
+        match self.saturation.sources[read as usize] {
+            Some(source) => vec![(None, source)],
+            None => self.possible_sources(read).into_iter().map(|(literal, source)| (Some(literal), source)).collect(),
+        }
     }
 
     /// Returns the possible sources of an ambiguous read, each with its literal.
@@ -245,6 +243,15 @@ impl<'a, 's> Choices<'a, 's> {
         let others = (first..first + versions.reads_of(read.row).len() as u32).filter(|other| *other != at);
         let seen = others.flat_map(|other| self.possible_sources(other));
         seen.filter(|(_, seen)| *seen != INITIAL && versions.slot(*seen, read.key).is_some()).collect()
+    }
+
+    /// Like [`Self::add_update`], but the clause applies only if `unseen` came before the reading transaction.
+    fn add_update_if_earlier(&mut self, unless: &[Literal], read: &Read, unseen: u32, source: u32) {
+        match self.earlier(read.key, unseen, read.row) {
+            Earlier::Known(false) => {}
+            Earlier::Known(true) => self.add_update(unless, read.key, unseen, source),
+            Earlier::If(literal) => self.add_update(&[unless, &[!literal]].concat(), read.key, unseen, source),
+        }
     }
 
     /// Adds a clause: `unseen` came before `source`, unless one of the literals is true.

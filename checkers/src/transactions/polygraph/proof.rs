@@ -155,49 +155,63 @@ fn row(saturation: &Saturation<'_>, node: u32) -> Option<u32> {
 const BEGINS: usize = 400;
 
 fn shortest_cycle(saturation: &Saturation<'_>) -> Vec<u32> {
+    // The graph regroups the edges, so each one carries its index as its key.
     let edges: Vec<Dependency> = (0..)
         .zip(&saturation.edges)
         .map(|(key, &(from, to))| Dependency { from, to, kind: Kind::Onward, key })
         .collect();
     let graph = Graph::new(saturation.nodes(), &[&edges]);
-    let mut parts = graph.components();
-    parts.shared_sort_by_key(Vec::len);
-    let Some(part) = parts.first() else {
-        let own = edges.iter().find(|edge| edge.from == edge.to);
-        return own.map(|edge| edge.key).into_iter().collect();
+
+    let mut components = graph.components();
+    components.shared_sort_by_key(Vec::len);
+    let Some(smallest) = components.first() else {
+        let self_loop = edges.iter().find(|edge| edge.from == edge.to);
+        return self_loop.map(|edge| edge.key).into_iter().collect();
     };
-    let inside: FxHashMap<u32, u32> = part.iter().map(|&node| (node, NONE)).collect();
+
+    let unreached: FxHashMap<u32, u32> = smallest.iter().map(|&node| (node, NONE)).collect();
     let mut best: Vec<u32> = Vec::new();
-    for &begin in part.iter().take(BEGINS) {
-        let mut by = inside.clone();
-        let mut queue = VecDeque::from([(begin, 0)]);
-        'search: while let Some((node, far)) = queue.pop_front() {
-            if !best.is_empty() && far + 1 >= best.len() {
-                break;
-            }
-            for edge in graph.edges(node) {
-                let to = graph.to(edge);
-                let Some(known) = by.get_mut(&to).filter(|known| **known == NONE) else { continue };
-                *known = graph.key(edge);
-                if to == begin {
-                    best.clear();
-                    let mut node = begin;
-                    loop {
-                        let edge = by[&node];
-                        best.push(edge);
-                        node = saturation.edges[edge as usize].0;
-                        if node == begin {
-                            break;
-                        }
-                    }
-                    best.reverse();
-                    break 'search;
-                }
-                queue.push_back((to, far + 1));
-            }
+    for &begin in smallest.iter().take(BEGINS) {
+        let shorter_than = if best.is_empty() { usize::MAX } else { best.len() };
+        let mut reached_by = unreached.clone();
+        if finds_way_back(&graph, begin, shorter_than, &mut reached_by) {
+            best = trace_cycle(&edges, begin, &reached_by);
         }
     }
     best
+}
+
+/// Searches breadth-first for a cycle through `begin`. It visits only the nodes in `reached_by`, and records there the
+/// edge by which it reached each one.
+fn finds_way_back(graph: &Graph, begin: u32, shorter_than: usize, reached_by: &mut FxHashMap<u32, u32>) -> bool {
+    let mut queue = VecDeque::from([(begin, 0)]);
+    while let Some((node, distance)) = queue.pop_front()
+        && distance + 1 < shorter_than
+    {
+        for edge in graph.edges(node) {
+            let to = graph.to(edge);
+            let Some(by) = reached_by.get_mut(&to).filter(|by| **by == NONE) else { continue };
+            *by = graph.key(edge);
+            if to == begin {
+                return true;
+            }
+            queue.push_back((to, distance + 1));
+        }
+    }
+    false
+}
+
+/// Returns the edges of the cycle that [`finds_way_back`] found.
+fn trace_cycle(edges: &[Dependency], begin: u32, reached_by: &FxHashMap<u32, u32>) -> Vec<u32> {
+    let mut cycle = Vec::new();
+    let mut node = begin;
+    while cycle.is_empty() || node != begin {
+        let edge = reached_by[&node];
+        cycle.push(edge);
+        node = edges[edge as usize].from;
+    }
+    cycle.reverse();
+    cycle
 }
 
 /// Collects the transactions on which edges depend, directly or through forced orders.

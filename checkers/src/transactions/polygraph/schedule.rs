@@ -33,7 +33,7 @@ use crate::transactions::NONE;
 use crate::transactions::allowance::{Allowance, Late};
 
 use super::shape::Time;
-use super::versions::{INITIAL, Versions};
+use super::versions::{INITIAL, Read, Versions};
 use guesses::{MAX_TURNS, Turn};
 use times::in_order_of_ends;
 
@@ -394,24 +394,32 @@ fn forced(versions: &Versions) -> Vec<(u32, u32)> {
     let mut forced = Vec::new();
     for row in 0..versions.rows {
         let reads = versions.reads_of(row);
-        let certain = |source: Option<u32>| source.filter(|source| *source != INITIAL);
-        for seen in reads.iter().filter(|_| (2..=MANY).contains(&reads.len())) {
-            let Some(other) = certain(versions.source(seen)) else { continue };
+        if !(2..=MAX_COMPARED_READS).contains(&reads.len()) {
+            continue;
+        }
+
+        for seen in reads.iter().filter_map(|read| certain_writer(versions, read)) {
             for read in reads {
-                let Some(source) = certain(versions.source(read)) else { continue };
-                if source != other && versions.slot(other, read.key).is_some() {
-                    forced.push((source, other));
+                let Some(source) = certain_writer(versions, read) else { continue };
+                if source != seen && versions.slot(seen, read.key).is_some() {
+                    forced.push((source, seen));
                 }
             }
         }
     }
+
     forced.sort_unstable();
     forced.dedup();
     forced
 }
 
-/// Transactions with more reads are skipped.
-const MANY: usize = 64;
+/// [`forced`] skips transactions with more reads, because it compares each read with all others.
+const MAX_COMPARED_READS: usize = 64;
+
+/// Returns the transaction whose write a read returned. `None` for the initial version and for an ambiguous source.
+fn certain_writer(versions: &Versions, read: &Read) -> Option<u32> {
+    versions.source(read).filter(|source| *source != INITIAL)
+}
 
 /// Returns the index of a version. Initial versions come after all others.
 fn number(versions: &Versions, writer: u32, key: u32) -> usize {

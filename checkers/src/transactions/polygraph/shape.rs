@@ -165,24 +165,34 @@ impl Shape {
         writes: impl Fn(u32) -> bool,
     ) -> Option<(u32, u32)> {
         let Dependency { from, to, kind, .. } = *dependency;
-        let inner = |node: u32| self.nodes(rows) + node - rows;
-        let is_inner = |node: u32| node >= rows;
-        let node = |node: u32, of: u32| if is_inner(node) { inner(node) } else { of };
-        let is_edge = |reader: u32| match self.overwritten {
-            Overwritten::Edge => true,
-            Overwritten::EdgeOfWriters => writes(reader),
-            Overwritten::NoWay | Overwritten::Nothing => false,
-        };
         match kind {
-            Kind::WriteWrite => Some((self.commit(from), self.overwrites(to))),
+            Kind::WriteWrite | Kind::Seen => Some((self.commit(from), self.overwrites(to))),
             Kind::WriteRead => Some((self.shown(from), self.begin(to))),
-            Kind::Process | Kind::RealTime => Some((node(from, self.commit(from)), node(to, self.begin(to)))),
-            Kind::ReadWrite => is_edge(from).then(|| (self.begin(from), node(to, self.commit(to)))),
+            Kind::Process | Kind::RealTime => Some((self.commit_or_inner(from, rows), self.begin_or_inner(to, rows))),
+            Kind::ReadWrite => match self.overwritten {
+                Overwritten::NoWay | Overwritten::Nothing => None,
+                Overwritten::EdgeOfWriters if !writes(from) => None,
+                Overwritten::Edge | Overwritten::EdgeOfWriters => {
+                    Some((self.begin(from), self.commit_or_inner(to, rows)))
+                }
+            },
             // An edge from an instant leads to the begin of a transaction, an edge from a fan to its commit.
-            Kind::Onward if from >= instants => Some((inner(from), node(to, self.begin(to)))),
-            Kind::Onward if self.overwritten == Overwritten::NoWay || self.overwritten == Overwritten::Nothing => None,
-            Kind::Onward => Some((inner(from), node(to, self.commit(to)))),
-            Kind::Seen => Some((self.commit(from), self.overwrites(to))),
+            Kind::Onward if from >= instants => Some((self.inner(from, rows), self.begin_or_inner(to, rows))),
+            Kind::Onward if matches!(self.overwritten, Overwritten::NoWay | Overwritten::Nothing) => None,
+            Kind::Onward => Some((self.inner(from, rows), self.commit_or_inner(to, rows))),
         }
+    }
+
+    /// The number that a node of a fan, or an instant, has in the graph of this level.
+    fn inner(self, node: u32, rows: u32) -> u32 {
+        self.nodes(rows) + node - rows
+    }
+
+    fn begin_or_inner(self, node: u32, rows: u32) -> u32 {
+        if node < rows { self.begin(node) } else { self.inner(node, rows) }
+    }
+
+    fn commit_or_inner(self, node: u32, rows: u32) -> u32 {
+        if node < rows { self.commit(node) } else { self.inner(node, rows) }
     }
 }

@@ -13,6 +13,7 @@
 //! *Cost:* exponential at worst; bounded by a number of steps, each of which visits a node or a clause.
 
 mod acyclic_graph;
+mod learning;
 
 use std::collections::BinaryHeap;
 
@@ -20,6 +21,9 @@ use crate::transactions::NONE;
 use crate::transactions::allowance::{Allowance, Late};
 
 use acyclic_graph::AcyclicGraph;
+
+/// The search restarts after this many conflicts, times the next number of [`luby`].
+const CONFLICTS_PER_RESTART: u64 = 64;
 
 /// A variable with a truth value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -225,58 +229,78 @@ impl Solver {
         allowance: &Allowance,
         mut check: impl FnMut(&mut Solver) -> Result<Vec<Vec<Literal>>, Late>,
     ) -> Ending {
-        let mut restarts = 1;
-        let mut until_restart = luby(restarts) * 64;
         if self.is_broken {
             return Ending::None;
         }
+
+        let mut restarts = 1;
+        let mut until_restart = luby(restarts) * CONFLICTS_PER_RESTART;
         loop {
-            let conflict = match self.propagate() {
+            let conflict = match self.assign_until_conflict() {
                 Some(conflict) => conflict,
-                None => match self.next_variable() {
-                    Some(variable) => {
-                        let literal = self.preferred(variable);
-                        self.levels.push(self.trail.len());
-                        self.assign(literal, NONE);
-                        continue;
-                    }
-                    None => {
-                        let Ok(wrong) = check(self) else {
-                            return Ending::GaveUp("time ran out while checking an order against all reads".to_owned());
-                        };
-                        if wrong.is_empty() {
-                            return Ending::Found;
-                        }
-                        let mut clauses: Vec<Vec<Literal>> =
-                            wrong.into_iter().map(|together| together.into_iter().map(|one| !one).collect()).collect();
-                        let last = clauses.pop().unwrap_or_default();
-                        for clause in clauses {
-                            self.add_false(clause);
-                        }
-                        last
+                None => match check(self) {
+                    Ok(wrong) if wrong.is_empty() => return Ending::Found,
+                    Ok(wrong) => self.exclude(wrong),
+                    Err(Late) => {
+                        return Ending::GaveUp("time ran out while checking an order against all reads".to_owned());
                     }
                 },
             };
-            conflict.iter().for_each(|literal| self.blamed[literal.variable() as usize] = true);
+
+            for literal in &conflict {
+                self.blamed[literal.variable() as usize] = true;
+            }
             if !self.learn(conflict) {
                 return Ending::None;
             }
-            let conflicts = self.conflicts;
-            if allowance.is_late() {
-                return Ending::GaveUp(format!("time ran out after {conflicts} orders had failed; allow more time"));
+            if let Some(reason) = self.reason_to_give_up(allowance) {
+                return Ending::GaveUp(reason);
             }
-            if self.steps + self.graph.steps > allowance.visits {
-                return Ending::GaveUp(format!("{conflicts} orders had failed; allow a larger budget"));
-            }
-            if 4 * self.learnt > allowance.bytes() {
-                return Ending::GaveUp(format!("the clauses learnt from {conflicts} conflicts need too much memory"));
-            }
+
             until_restart -= 1;
             if until_restart == 0 {
                 restarts += 1;
-                until_restart = luby(restarts) * 64;
+                until_restart = luby(restarts) * CONFLICTS_PER_RESTART;
                 self.back_to(0);
             }
+        }
+    }
+
+    /// Decides variables until a clause becomes false, and returns it. `None` if all variables have values.
+    fn assign_until_conflict(&mut self) -> Option<Vec<Literal>> {
+        loop {
+            if let Some(conflict) = self.propagate() {
+                return Some(conflict);
+            }
+
+            let variable = self.next_variable()?;
+            let literal = self.preferred(variable);
+            self.levels.push(self.trail.len());
+            self.assign(literal, NONE);
+        }
+    }
+
+    /// Turns sets of literals that cannot all be true into clauses. Returns the last one as the conflict to learn from,
+    /// and adds the others.
+    fn exclude(&mut self, wrong: Vec<Vec<Literal>>) -> Vec<Literal> {
+        let mut clauses = wrong.into_iter().map(|together| together.into_iter().map(|literal| !literal).collect());
+        let conflict = clauses.next_back().unwrap_or_default();
+        for clause in clauses {
+            self.add_false(clause);
+        }
+        conflict
+    }
+
+    fn reason_to_give_up(&self, allowance: &Allowance) -> Option<String> {
+        let conflicts = self.conflicts;
+        if allowance.is_late() {
+            Some(format!("time ran out after {conflicts} orders had failed; allow more time"))
+        } else if self.steps + self.graph.steps > allowance.visits {
+            Some(format!("{conflicts} orders had failed; allow a larger budget"))
+        } else if 4 * self.learnt > allowance.bytes() {
+            Some(format!("the clauses learnt from {conflicts} conflicts need too much memory"))
+        } else {
+            None
         }
     }
 
@@ -408,80 +432,6 @@ impl Solver {
             self.offer(variable);
         }
         self.trail.truncate(length);
-    }
-
-    /// Learns a clause from a false one, and backtracks to the level at which it implies something. Returns false if
-    /// nothing is left to try.
-    fn learn(&mut self, conflict: Vec<Literal>) -> bool {
-        let level_of = |solver: &Solver, literal: &Literal| solver.level[literal.variable() as usize];
-        let highest = conflict.iter().map(|literal| level_of(self, literal)).max().unwrap_or(0);
-        if highest == 0 {
-            return false;
-        }
-        self.back_to(highest as usize);
-        self.conflicts += 1;
-        let now = self.conflicts;
-        self.is_in.resize(self.value.len(), 0);
-        let (mut learnt, mut open) = (Vec::new(), 0);
-        let mut at = self.trail.len();
-        let mut clause = conflict;
-        let asserting = loop {
-            for literal in &clause {
-                let variable = literal.variable();
-                if self.is_in[variable as usize] == now || self.level[variable as usize] == 0 {
-                    continue;
-                }
-                self.is_in[variable as usize] = now;
-                self.bump(variable);
-                if level_of(self, literal) == highest { open += 1 } else { learnt.push(*literal) }
-            }
-            let literal = loop {
-                at -= 1;
-                if self.is_in[self.trail[at].variable() as usize] == now {
-                    break self.trail[at];
-                }
-            };
-            open -= 1;
-            if open == 0 {
-                break !literal;
-            }
-            let reason = self.reason[literal.variable() as usize];
-            clause = self.clauses[reason as usize].iter().copied().filter(|other| *other != literal).collect();
-        };
-        let implied = |literal: &Literal| {
-            let reason = self.reason[literal.variable() as usize];
-            reason != NONE
-                && self.clauses[reason as usize].iter().all(|other| {
-                    let variable = other.variable() as usize;
-                    other.variable() == literal.variable() || self.is_in[variable] == now || self.level[variable] == 0
-                })
-        };
-        let mut kept: Vec<Literal> = learnt.iter().copied().filter(|literal| !implied(literal)).collect();
-        kept.sort_by_key(|literal| std::cmp::Reverse(self.level[literal.variable() as usize]));
-        let back = kept.first().map_or(0, |literal| self.level[literal.variable() as usize]);
-        self.back_to(back as usize);
-        self.increment *= 1.05;
-        if kept.is_empty() {
-            self.assign(asserting, NONE);
-        } else {
-            kept.insert(0, asserting);
-            let id = self.watch(kept);
-            self.assign(asserting, id);
-        }
-        true
-    }
-
-    fn bump(&mut self, variable: u32) {
-        self.activity[variable as usize] += self.increment;
-        if self.activity[variable as usize] > 1e100 {
-            self.activity.iter_mut().for_each(|activity| *activity *= 1e-100);
-            self.increment *= 1e-100;
-            self.heap.clear();
-            (0..self.variables()).for_each(|variable| self.offer(variable));
-        }
-        if self.value[variable as usize].is_none() {
-            self.heap.push(Candidate { activity: self.activity[variable as usize], variable });
-        }
     }
 }
 

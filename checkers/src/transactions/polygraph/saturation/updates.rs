@@ -1,6 +1,6 @@
 //! **Lost updates**: no other write may come between the version that a transaction read and the one that it wrote.
 
-use super::super::shape::Updates;
+use super::super::shape::{Shape, Updates};
 use super::super::versions::INITIAL;
 use super::{Because, End, Order, Path, Reach, Saturation, Update};
 
@@ -33,55 +33,73 @@ impl Saturation<'_> {
     pub(crate) fn possibly_lost(&self, at: u32) -> Vec<u32> {
         let versions = self.problem.versions;
         let read = versions.reads()[at as usize];
-        let writers = || versions.keys[read.key as usize].writers.iter().copied().filter(|&other| other != read.row);
         let written = versions.writes_of(read.row);
+        let other_writers = versions.keys[read.key as usize].writers.iter().copied().filter(|&other| other != read.row);
+
         match self.problem.shape.updates {
-            Updates::Any => Vec::new(),
-            Updates::OfTheKey if written.contains(&read.key) => writers().collect(),
-            Updates::OfTheKey => Vec::new(),
-            updates => {
-                // The transaction also sees the sources of its reads.
-                let first = versions.first_read_of(read.row);
-                let count = match updates {
-                    Updates::OfWhatWasSeen => at as usize - first,
-                    _ => versions.reads_of(read.row).len(),
-                };
-                let mut seen: Vec<u32> = self.sources[first..first + count].iter().flatten().copied().collect();
-                seen.retain(|&other| other != INITIAL && versions.slot(other, read.key).is_some());
-                if updates != Updates::OfAllKeys {
-                    seen.sort_unstable();
-                    seen.dedup();
-                    return seen;
-                }
-                let seen = |other: u32| seen.contains(&other);
-                let shares = |other: u32| written.iter().any(|&key| versions.slot(other, key).is_some());
-                writers().filter(|&other| shares(other) || seen(other)).collect()
+            Updates::OfTheKey if written.contains(&read.key) => other_writers.collect(),
+            Updates::OfTheKey | Updates::Any => Vec::new(),
+            Updates::OfWhatIsSeen | Updates::OfWhatWasSeen => {
+                let mut seen = self.seen_writers(at);
+                seen.sort_unstable();
+                seen.dedup();
+                seen
+            }
+            Updates::OfAllKeys => {
+                let seen = self.seen_writers(at);
+                let shares_a_key = |other: u32| written.iter().any(|&key| versions.slot(other, key).is_some());
+                other_writers.filter(|&other| shares_a_key(other) || seen.contains(&other)).collect()
             }
         }
     }
 
+    /// Returns the writers of the key that the reading transaction sees because they are sources of its reads.
+    fn seen_writers(&self, at: u32) -> Vec<u32> {
+        let versions = self.problem.versions;
+        let read = versions.reads()[at as usize];
+        let first = versions.first_read_of(read.row);
+        let end = match self.problem.shape.updates {
+            Updates::OfWhatWasSeen => at as usize,
+            _ => first + versions.reads_of(read.row).len(),
+        };
+
+        let sources = self.sources[first..end].iter().flatten().copied();
+        sources.filter(|&source| source != INITIAL && versions.slot(source, read.key).is_some()).collect()
+    }
+
     /// Derives orders from the rule that updates are not lost.
     pub(super) fn follow_updates(&mut self, reach: &Reach) {
-        let shape = self.problem.shape;
         for at in 0..self.updates.len() {
-            let Update { key, unseen, update, source } = self.updates[at];
-            let by = self.edges.len() as u32;
-            let path = |from: u32, to: u32| Path { from: shape.overwrites(from), to: shape.commit(to), by };
-            let leads = |from: u32, to: u32| reach.leads(shape.overwrites(from), shape.commit(to));
-            if leads(unseen, update) && (source == INITIAL || !leads(unseen, source)) {
-                let because = Because::Update { update, path: path(unseen, update) };
-                if source == INITIAL {
-                    // Nothing comes before the initial version, so the other order is forced, and closes a cycle.
-                    self.add_order(Order { key, first: update, second: unseen, because }, reach);
-                } else {
-                    self.add_order(Order { key, first: unseen, second: source, because }, reach);
-                }
-            }
-            if (source == INITIAL || leads(source, unseen)) && !leads(update, unseen) {
-                let from = if source == INITIAL { update } else { source };
-                let because = Because::Behind { path: path(from, unseen) };
-                self.add_order(Order { key, first: update, second: unseen, because }, reach);
-            }
+            self.follow_update(self.updates[at], reach);
         }
     }
+
+    fn follow_update(&mut self, Update { key, unseen, update, source }: Update, reach: &Reach) {
+        let shape = self.problem.shape;
+        let known_edges = self.edges.len() as u32;
+        let precedes = |from: u32, to: u32| reach.leads(shape.overwrites(from), shape.commit(to));
+
+        // A writer before the update also comes before the version that the update read.
+        if precedes(unseen, update) && (source == INITIAL || !precedes(unseen, source)) {
+            let because = Because::Update { update, path: path_between(shape, unseen, update, known_edges) };
+            if source == INITIAL {
+                // Nothing comes before the initial version, so the other order is forced, and closes a cycle.
+                self.add_order(Order { key, first: update, second: unseen, because }, reach);
+            } else {
+                self.add_order(Order { key, first: unseen, second: source, because }, reach);
+            }
+        }
+
+        // A writer after that version also comes after the update.
+        if (source == INITIAL || precedes(source, unseen)) && !precedes(update, unseen) {
+            let from = if source == INITIAL { update } else { source };
+            let because = Because::Behind { path: path_between(shape, from, unseen, known_edges) };
+            self.add_order(Order { key, first: update, second: unseen, because }, reach);
+        }
+    }
+}
+
+/// The path that puts one writer before another. It uses only the edges in `..by`.
+fn path_between(shape: Shape, first: u32, second: u32, by: u32) -> Path {
+    Path { from: shape.overwrites(first), to: shape.commit(second), by }
 }

@@ -56,30 +56,47 @@ impl Schedule<'_> {
     fn other_turn(&self, begin: usize) -> Option<Turn> {
         let mut turns: Vec<Turn> = Vec::new();
         for wait in &self.stack[begin..] {
-            turns.extend(if let Reason::Overwrites(turn) = wait.reason { Some(turn) } else { None });
+            if let Reason::Overwrites(turn) = wait.reason {
+                turns.push(turn);
+            }
         }
+
         let mut best: Option<(u32, Turn)> = None;
         let mut at = 0;
         while let Some(&turn) = turns.get(at) {
             at += 1;
-            let reversed = Turn { first: turn.then, then: turn.first };
-            if turn.then == INITIAL || self.guesses.contains(&turn) || self.guesses.contains(&reversed) {
+            if !self.may_guess(turn) {
                 continue;
             }
+
             let started = self.started[turn.then as usize];
             let step = &self.steps[started as usize];
             if self.time != Time::Real || self.begun(turn.first) <= step.now {
+                // A guess undoes all steps since `then` started, so the latest start undoes least.
                 best = best.max(Some((started, turn)));
             } else if turns.len() < MAX_TURNS {
-                // It was needed before the other one began, but perhaps only because of another guess.
-                let end =
-                    self.steps.get(started as usize + 1).map_or(self.alternatives.len(), |next| next.before.1 as usize);
-                let others = &self.alternatives[step.before.1 as usize..end];
-                let new: Vec<Turn> = others.iter().copied().filter(|other| !turns.contains(other)).collect();
+                // `then` was needed before `first` began, but perhaps only because of the order of two other writers.
+                let alternatives = self.alternatives_to(started as usize);
+                let new: Vec<Turn> = alternatives.iter().copied().filter(|other| !turns.contains(other)).collect();
                 turns.extend(new);
             }
         }
         best.map(|(_, turn)| turn)
+    }
+
+    /// Nothing comes before the initial version, and the order of two writers is guessed only once.
+    fn may_guess(&self, turn: Turn) -> bool {
+        let reversed = Turn { first: turn.then, then: turn.first };
+        turn.then != INITIAL && !self.guesses.contains(&turn) && !self.guesses.contains(&reversed)
+    }
+
+    /// Returns the orders of two writers with which a step would have been unnecessary.
+    fn alternatives_to(&self, step: usize) -> &[Turn] {
+        let (_, begin) = self.steps[step].before;
+        match self.steps.get(step + 1) {
+            Some(&Step { before: (_, end), .. }) => &self.alternatives[begin as usize..end as usize],
+            None => &self.alternatives[begin as usize..],
+        }
     }
 
     /// Undoes the latest step.
