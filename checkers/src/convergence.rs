@@ -124,41 +124,42 @@ impl<'a> Object<'a> {
 
     /// Returns the anomaly of this key, if any, or the reason why it is undecided.
     fn judge(&self, history: &History, initial: Option<&Value>, place: &str) -> Result<Option<Anomaly>, String> {
-        let is_possible = |read: &Operation<'_>| {
-            let written = self.written.get(&read.result_id()).is_some_and(|began| *began < read.completed());
-            self.is_other_type || *read.result() == Value::Nil || Some(read.result()) == initial || written
-        };
         let answers = different(&self.reads);
         let difference = if answers.len() > 1 { self.changes.compare(&answers) } else { Difference::Nothing };
         match difference {
             Difference::Nothing => {}
+            Difference::Proven(proof) => return Ok(Some(divergence(&proof, answers.len(), place))),
             Difference::Uncertain => {
                 return Err(format!(
                     "reads of {place} differ after healing, but operations of unknown outcome may explain this by taking effect late"
                 ));
             }
-            Difference::Proven(proof) => {
-                let describe = |read: &Operation<'_>| format!("process {} read {}", read.client(), read.result());
-                let reads: Vec<String> = proof.iter().map(describe).collect();
-                let all = answers.len();
-                let rest =
-                    if all > 2 { format!("; in total, there were {all} different results") } else { String::new() };
-                let sentence = format!("after healing, {} from {place}{rest}", reads.join(" and "));
-                return Ok(Some(anomaly("divergence", &proof, sentence)));
-            }
         }
-        if let Some(garbage) = self.reads.iter().find(|read| !is_possible(read)) {
-            let sentence = format!(
-                "after healing, {place} holds {}, which no write with the outcome ok or info explains",
-                history.value(garbage.result_id())
-            );
-            return Ok(Some(anomaly("garbage-read", &[*garbage], sentence)));
+
+        if let Some(&garbage) = self.reads.iter().find(|read| !self.explains(**read, initial)) {
+            let value = history.value(garbage.result_id());
+            let sentence =
+                format!("after healing, {place} holds {value}, which no write with the outcome ok or info explains");
+            return Ok(Some(anomaly("garbage-read", &[garbage], sentence)));
         }
-        match self.reads.len() {
-            0 | 1 => Err(format!("fewer than two reads of {place} succeeded after healing")),
-            _ => Ok(None),
+
+        if self.reads.len() < 2 {
+            return Err(format!("fewer than two reads of {place} succeeded after healing"));
         }
+        Ok(None)
     }
+
+    /// True if the key may have held the result of a read.
+    fn explains(&self, read: Operation<'_>, initial: Option<&Value>) -> bool {
+        let is_written = self.written.get(&read.result_id()).is_some_and(|began| *began < read.completed());
+        self.is_other_type || *read.result() == Value::Nil || Some(read.result()) == initial || is_written
+    }
+}
+
+fn divergence(proof: &[Operation<'_>], results: usize, place: &str) -> Anomaly {
+    let reads = Vec::from_iter(proof.iter().map(|read| format!("process {} read {}", read.client(), read.result())));
+    let rest = if results > 2 { format!("; in total, there were {results} different results") } else { String::new() };
+    anomaly("divergence", proof, format!("after healing, {} from {place}{rest}", reads.join(" and ")))
 }
 
 fn anomaly(name: &'static str, operations: &[Operation<'_>], sentence: String) -> Anomaly {

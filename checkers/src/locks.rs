@@ -203,46 +203,58 @@ pub struct Holders {
     pub takeover: u64,
 }
 
-/// Measures the time with several holders and without one, from the first holder to `end`.
-pub fn holders(log: &[LockEntry], end: u64) -> Holders {
-    let mut measured = Holders::default();
-    let mut holding: BTreeMap<&str, u64> = BTreeMap::new();
-    let mut since = None;
-    let mut pass = |count: usize, since: Option<u64>, now: u64| {
-        let time = since.map_or(0, |since| now.saturating_sub(since));
-        match count {
+impl Holders {
+    /// Adds a period with a constant number of holders. The time before the first holder has no `since`.
+    fn add_period(&mut self, holders: usize, since: Option<u64>, until: u64) {
+        let time = since.map_or(0, |since| until.saturating_sub(since));
+        match holders {
             0 => {
-                measured.none += time;
-                measured.longest_none = measured.longest_none.max(time);
+                self.none += time;
+                self.longest_none = self.longest_none.max(time);
             }
             1 => {}
-            _ => measured.several += time,
-        }
-    };
-    let (mut overlaps, mut takeover) = (0, 0);
-    let mut used: Option<(&str, u64)> = None;
-    for entry in log {
-        let before = holding.len();
-        match &entry.event {
-            LockEvent::Acquired { holder, token, .. } => _ = holding.insert(holder, *token),
-            LockEvent::Lost { holder } => _ = holding.remove(&**holder),
-            LockEvent::Accepted { holder, .. } => {
-                if let Some((_, last)) = used.filter(|(former, _)| **former != **holder) {
-                    takeover = takeover.max(entry.at.saturating_sub(last));
-                }
-                used = Some((holder, entry.at));
-                continue;
-            }
-            LockEvent::Granted { .. } | LockEvent::Fenced { .. } | LockEvent::Began { .. } => continue,
-        }
-        if holding.len() != before {
-            pass(before, since, entry.at);
-            since = Some(entry.at);
-            overlaps += u64::from(holding.len() > before.max(1));
+            _ => self.several += time,
         }
     }
-    pass(holding.len(), since, end);
-    Holders { overlaps, takeover, ..measured }
+}
+
+/// Measures the time with several holders and without one, from the first holder to `end`.
+pub fn holders(log: &[LockEntry], end: u64) -> Holders {
+    let mut measured = Holders { takeover: longest_takeover(log), ..Holders::default() };
+    let mut holding: BTreeSet<&str> = BTreeSet::new();
+    let mut since = None;
+
+    for entry in log {
+        let before = holding.len();
+        let has_changed = match &entry.event {
+            LockEvent::Acquired { holder, .. } => holding.insert(holder),
+            LockEvent::Lost { holder } => holding.remove(&**holder),
+            _ => false,
+        };
+        if has_changed {
+            measured.add_period(before, since, entry.at);
+            measured.overlaps += u64::from(holding.len() > before.max(1));
+            since = Some(entry.at);
+        }
+    }
+
+    measured.add_period(holding.len(), since, end);
+    measured
+}
+
+fn longest_takeover(log: &[LockEntry]) -> u64 {
+    let mut longest = 0;
+    let mut last_access: Option<(&str, u64)> = None;
+    for entry in log {
+        let LockEvent::Accepted { holder, .. } = &entry.event else { continue };
+        if let Some((former, at)) = last_access
+            && *former != **holder
+        {
+            longest = longest.max(entry.at.saturating_sub(at));
+        }
+        last_access = Some((holder, entry.at));
+    }
+    longest
 }
 
 #[cfg(test)]

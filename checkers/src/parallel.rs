@@ -13,7 +13,8 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, OnceLock, PoisonError, mpsc};
+use std::sync::mpsc::{self, Receiver, Sender};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 /// The number of threads that the machine runs at once.
 pub fn cores() -> usize {
@@ -81,46 +82,73 @@ pub fn for_each<J: Send, T: Send>(
     mut take: impl FnMut(T) -> ControlFlow<()>,
 ) {
     let threads = threads.max(1);
+
     // Results may be large, so at most three for each thread may wait. A job needs a permit, which is given back when
     // its result is taken.
-    let (permit, permits) = mpsc::channel();
-    (0..3 * threads).for_each(|_| permit.send(()).expect("the receiver exists"));
-    let jobs = Mutex::new((permits, jobs.fuse().enumerate()));
-    let claim = || {
-        let mut jobs = jobs.lock().unwrap_or_else(PoisonError::into_inner);
-        jobs.0.recv().ok()?;
-        jobs.1.next()
-    };
-    let (send, results) = mpsc::channel();
+    let (give_permit, permits) = mpsc::channel();
+    (0..3 * threads).for_each(|_| give_permit.send(()).expect("the receiver exists"));
+    let queue = Mutex::new(JobQueue { permits, jobs: jobs.fuse().enumerate() });
+
+    let (send_result, results) = mpsc::channel();
     std::thread::scope(|scope| {
-        // Dropped with this closure, which ends threads that wait for a permit.
-        let permit = permit;
         for _ in 0..threads {
-            let (send, claim, run) = (send.clone(), &claim, &run);
-            scope.spawn(move || {
-                while let Some((at, job)) = claim() {
-                    let result = catch_unwind(AssertUnwindSafe(|| run(job)));
-                    if send.send((at, result)).is_err() {
-                        return;
-                    }
-                }
-            });
+            let send_result = send_result.clone();
+            scope.spawn(|| run_jobs(&queue, &run, send_result));
         }
-        drop(send);
-        let mut due = 0;
-        let mut early = BTreeMap::new();
-        // Dropping the receiver ends the threads.
-        for (at, result) in results {
-            early.insert(at, result);
-            while let Some(result) = early.remove(&due) {
-                due += 1;
-                _ = permit.send(());
-                if take(result.unwrap_or_else(|panic| resume_unwind(panic))).is_break() {
-                    return;
-                }
+
+        // The results end when the last sender is gone.
+        drop(send_result);
+        take_in_order(results, give_permit, &mut take);
+    });
+}
+
+struct JobQueue<I> {
+    permits: Receiver<()>,
+    jobs: I,
+}
+
+/// The position of a job, and its result or panic.
+type Finished<T> = (usize, std::thread::Result<T>);
+
+fn run_jobs<J, T>(
+    queue: &Mutex<JobQueue<impl Iterator<Item = (usize, J)>>>,
+    run: &impl Fn(J) -> T,
+    send_result: Sender<Finished<T>>,
+) {
+    while let Some((at, job)) = claim(queue) {
+        let result = catch_unwind(AssertUnwindSafe(|| run(job)));
+        if send_result.send((at, result)).is_err() {
+            return;
+        }
+    }
+}
+
+/// Waits for a permit, and returns the next job.
+fn claim<I: Iterator>(queue: &Mutex<JobQueue<I>>) -> Option<I::Item> {
+    let mut queue = queue.lock().unwrap_or_else(PoisonError::into_inner);
+    queue.permits.recv().ok()?;
+    queue.jobs.next()
+}
+
+/// Owns its ends of both channels. A return or a panic drops them, which ends the threads, also those that wait for a
+/// permit.
+fn take_in_order<T>(
+    results: Receiver<Finished<T>>,
+    give_permit: Sender<()>,
+    mut take: impl FnMut(T) -> ControlFlow<()>,
+) {
+    let mut due = 0;
+    let mut early = BTreeMap::new();
+    for (at, result) in results {
+        early.insert(at, result);
+        while let Some(result) = early.remove(&due) {
+            due += 1;
+            _ = give_permit.send(());
+            if take(result.unwrap_or_else(|panic| resume_unwind(panic))).is_break() {
+                return;
             }
         }
-    });
+    }
 }
 
 #[cfg(test)]

@@ -241,48 +241,17 @@ impl HistoryBuilder {
     /// keep their order and index, and open ones are always kept.
     pub fn forget(&mut self, settled: &[bool]) {
         let old = std::mem::take(&mut self.history);
-        let stays = |row: &usize| !settled[*row] || old.completed[*row] == NEVER;
-        let rows: Vec<usize> = (0..old.len()).filter(stays).collect();
-        // Renumber the remaining events without gaps.
-        let positions = rows.iter().flat_map(|&row| [old.invoked[row], old.completed[row]]);
-        let mut stay: Vec<EventPosition> = positions.filter(|position| *position != NEVER).collect();
-        stay.sort_unstable();
-        stay.dedup();
-        let place = |position: EventPosition| stay.binary_search(&position).map_or(NEVER, |place| place as u32);
-        let mut values = Interner::default();
-        let mut value = |id: ValueId| if id == NO_KEY { id } else { values.intern_item(old.values.item(id)) };
-        let mut new = History {
-            events: stay.len() as u32,
-            forgotten: old.forgotten + u64::from(old.events) - stay.len() as u64,
-            numbers: stay.iter().map(|position| old.number_of(*position)).collect(),
-            completions_alone: old.completions_alone,
-            ..History::default()
-        };
-        self.open = OpenOperations::default();
+        let rows: Vec<usize> = (0..old.len()).filter(|&row| !settled[row] || old.completed[row] == NEVER).collect();
+        self.history = copy_rows(&old, &rows);
+
+        // Both of these hold ids of the old history.
         self.functions.clear();
+        self.open = OpenOperations::default();
         for (id, &row) in (0..).map(OperationId).zip(&rows) {
-            new.process.push(old.process[row]);
-            new.function.push(value(old.function[row]));
-            new.key.push(value(old.key[row]));
-            new.argument.push(value(old.argument[row]));
-            new.result.push(value(old.result[row]));
-            new.outcome.push(old.outcome[row]);
-            new.invoked.push(place(old.invoked[row]));
-            new.completed.push(place(old.completed[row]));
-            new.invoked_at.push(old.invoked_at[row]);
-            new.completed_at.push(old.completed_at[row]);
-            new.index.push(old.index[row]);
             if old.completed[row] == NEVER {
                 self.open.begin(old.process[row], id);
             }
         }
-        let kept = |(id, error): &(OperationId, ValueId)| Some((rows.binary_search(&id.row()).ok()?, *error));
-        new.errors =
-            old.errors.iter().filter_map(kept).map(|(at, error)| (OperationId(at as u32), value(error))).collect();
-        new.finals = old.finals_among(&rows);
-        new.nodes = old.nodes.with_rows(&rows);
-        new.values = values;
-        self.history = new;
     }
 
     /// The memory used so far, in bytes.
@@ -355,6 +324,51 @@ impl HistoryBuilder {
             _ => "",
         }
     }
+}
+
+/// Copies the operations in these ascending rows, with the values that they use. Events are renumbered without gaps.
+fn copy_rows(old: &History, rows: &[usize]) -> History {
+    let positions = rows.iter().flat_map(|&row| [old.invoked[row], old.completed[row]]);
+    let mut events: Vec<EventPosition> = positions.filter(|position| *position != NEVER).collect();
+    events.sort_unstable();
+    events.dedup();
+    let renumber = |position: EventPosition| events.binary_search(&position).map_or(NEVER, |place| place as u32);
+
+    let mut new = History {
+        events: events.len() as u32,
+        forgotten: old.forgotten + u64::from(old.events) - events.len() as u64,
+        numbers: events.iter().map(|position| old.number_of(*position)).collect(),
+        completions_alone: old.completions_alone,
+        finals: old.finals_among(rows),
+        nodes: old.nodes.with_rows(rows),
+        values: Interner::default(),
+        ..History::default()
+    };
+
+    for &row in rows {
+        new.process.push(old.process[row]);
+        new.function.push(copy_value(old.function[row], &old.values, &mut new.values));
+        new.key.push(copy_value(old.key[row], &old.values, &mut new.values));
+        new.argument.push(copy_value(old.argument[row], &old.values, &mut new.values));
+        new.result.push(copy_value(old.result[row], &old.values, &mut new.values));
+        new.outcome.push(old.outcome[row]);
+        new.invoked.push(renumber(old.invoked[row]));
+        new.completed.push(renumber(old.completed[row]));
+        new.invoked_at.push(old.invoked_at[row]);
+        new.completed_at.push(old.completed_at[row]);
+        new.index.push(old.index[row]);
+    }
+
+    for &(id, error) in &old.errors {
+        if let Ok(row) = rows.binary_search(&id.row()) {
+            new.errors.push((OperationId(row as u32), copy_value(error, &old.values, &mut new.values)));
+        }
+    }
+    new
+}
+
+fn copy_value(id: ValueId, from: &Interner, to: &mut Interner) -> ValueId {
+    if id == NO_KEY { id } else { to.intern_item(from.item(id)) }
 }
 
 #[inline]

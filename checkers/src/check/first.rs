@@ -234,6 +234,37 @@ const LONGEST: usize = 100_000;
 /// The same if checking any prefix takes as long as checking the whole history.
 const LONGEST_IF_SLOW: usize = 20_000;
 
+/// The anomalies of a prefix, and the event that completes the earliest of them.
+struct Earliest {
+    end: EventPosition,
+    anomalies: Vec<Anomaly>,
+}
+
+/// The prefix to check next.
+#[derive(Clone, Copy, PartialEq)]
+enum Probe {
+    /// Twice the longest valid prefix.
+    Doubled,
+    /// Halfway between the longest valid prefix and the earliest known violation.
+    Halfway,
+    /// Everything before the earliest known violation.
+    Whole,
+}
+
+impl Probe {
+    fn end(self, valid: EventPosition, violation: EventPosition) -> EventPosition {
+        match self {
+            Probe::Doubled => (2 * valid).max(violation / 64).clamp(1, violation),
+            Probe::Halfway => valid + (violation - valid).div_ceil(2),
+            Probe::Whole => violation,
+        }
+    }
+}
+
+fn earliest_end(history: &History, anomalies: &[Anomaly]) -> Option<EventPosition> {
+    anomalies.iter().filter(|anomaly| !anomaly.proof.is_empty()).map(|anomaly| anomaly.end(history)).min()
+}
+
 impl PrefixSearch<'_> {
     /// Returns `None` if a valid history may have an invalid prefix, or if the search would take too long.
     fn new<'a>(question: &'a Question, history: &History) -> Option<PrefixSearch<'a>> {
@@ -287,54 +318,61 @@ impl PrefixSearch<'_> {
 
     /// Finds the earliest violation, starting from known ones.
     fn first(&self, history: &History, known: Vec<Anomaly>, budget: &Budget) -> Vec<Anomaly> {
-        let earliest = |history: &History, known: &[Anomaly]| {
-            known.iter().filter(|anomaly| !anomaly.proof.is_empty()).map(|anomaly| anomaly.end(history)).min()
-        };
-        let Some(mut until) = earliest(history, &known) else { return known };
-        let (mut first, mut legal) = (Vec::new(), 0);
-        // A database that is not strictly serializable shows many violations, so the prefixes grow from a short one.
-        // Other violations are rare, so the whole prefix before the known violation is checked first, then halves.
-        let mut is_growing = self.are_strict_transactions();
-        let mut is_all = !is_growing;
-        while legal < until {
-            let event = match (is_all, is_growing) {
-                (true, _) => until,
-                (_, true) => (2 * legal).max(until / 64).clamp(1, until),
-                _ => legal + (until - legal).div_ceil(2),
-            };
-            let before = self.before(history, event);
-            match self.anomalies_of(&before, budget) {
-                Err(()) => break,
-                Ok(earlier) => match earliest(&before, &earlier) {
-                    Some(end) if end < until => {
-                        (until, first, is_all, is_growing) = (end, earlier, !is_all, false);
-                    }
-                    Some(_) => break,
-                    None if event == until => break,
-                    None => (legal, is_all) = (event, !is_growing),
-                },
-            }
-        }
+        let Some(known_end) = earliest_end(history, &known) else { return known };
+        let Earliest { end, anomalies: mut first } = self.earliest_before(history, known_end, budget);
+
         if first.is_empty() {
             first = known;
         } else if !matches!(self.question.subject, Subject::Objects(_)) {
             // The other anomalies of transactions are kept, because they show which levels are violated.
-            first.retain(|anomaly| anomaly.end(history) == until);
+            first.retain(|anomaly| anomaly.end(history) == end);
             let is_new = |anomaly: &Anomaly| first.iter().all(|one| one.name != anomaly.name);
             let others: Vec<Anomaly> = known.into_iter().filter(is_new).collect();
             first.extend(others);
         }
-        match self.question.subject {
-            _ if self.are_registers() => first.iter_mut().for_each(|anomaly| rename_future_read(history, anomaly)),
-            Subject::Objects(model) if is_queue(model) => {
-                first.iter_mut().for_each(|anomaly| rename_unfinished(history, model, anomaly));
-            }
-            Subject::Objects(model) if model.kind() == ModelKind::Set => {
-                first.iter_mut().for_each(|anomaly| rename_late_element(history, anomaly));
-            }
-            _ => {}
+
+        for anomaly in &mut first {
+            self.correct_name(history, anomaly);
         }
         first
+    }
+
+    /// Searches the prefixes before a known violation. Returns no anomalies if it finds no earlier one.
+    fn earliest_before(&self, history: &History, known_end: EventPosition, budget: &Budget) -> Earliest {
+        let mut earliest = Earliest { end: known_end, anomalies: Vec::new() };
+        let mut valid = 0;
+        // A database that is not strictly serializable shows many violations, so the prefixes grow from a short one.
+        // Other violations are rare, so the whole prefix before the known violation is checked first, then halves.
+        let mut probe = if self.are_strict_transactions() { Probe::Doubled } else { Probe::Whole };
+
+        while valid < earliest.end {
+            let event = probe.end(valid, earliest.end);
+            let prefix = self.before(history, event);
+            let Ok(anomalies) = self.anomalies_of(&prefix, budget) else { break };
+
+            match earliest_end(&prefix, &anomalies) {
+                Some(end) if end < earliest.end => {
+                    earliest = Earliest { end, anomalies };
+                    probe = if probe == Probe::Whole { Probe::Halfway } else { Probe::Whole };
+                }
+                None if event != earliest.end => {
+                    valid = event;
+                    probe = if probe == Probe::Doubled { Probe::Doubled } else { Probe::Whole };
+                }
+                _ => break,
+            }
+        }
+        earliest
+    }
+
+    /// An anomaly of a prefix is named without the later operations, which may show it to be of another kind.
+    fn correct_name(&self, history: &History, anomaly: &mut Anomaly) {
+        match self.question.subject {
+            _ if self.are_registers() => rename_future_read(history, anomaly),
+            Subject::Objects(model) if is_queue(model) => rename_unfinished(history, model, anomaly),
+            Subject::Objects(model) if model.kind() == ModelKind::Set => rename_late_element(history, anomaly),
+            _ => {}
+        }
     }
 
     /// Finds all wrong operations: in each round, the outcomes of the known ones are treated as unknown.

@@ -120,35 +120,45 @@ impl Subject {
     /// # Errors
     /// If no subject matches, or several do.
     pub fn guess(history: &History, consistency: Option<Consistency>) -> Result<Subject, Unclear> {
-        let transactions = || Workload::guess(history).map(Subject::Transactions);
-        let invariant = || Invariant::guess(history).map(Subject::Invariant);
-        let objects = || model::fit(history).map(Subject::Objects).map_err(Unclear::from);
         match consistency {
-            Some(Consistency::Invariant) => invariant().ok_or(Unclear::Invariant),
-            Some(Consistency::Level(level)) if level.is_transactional() => match transactions() {
-                Some(subject) => Ok(subject),
+            Some(Consistency::Invariant) => Invariant::guess(history).map(Subject::Invariant).ok_or(Unclear::Invariant),
+            Some(Consistency::Level(level)) if level.is_transactional() => match Workload::guess(history) {
+                Some(workload) => Ok(Subject::Transactions(workload)),
                 None if history.is_empty() => Ok(Subject::Transactions(Workload::ListAppend)),
                 None => Err(Unclear::Transactions),
             },
             Some(Consistency::Level(Level::Eventual)) => {
-                Ok(transactions().or_else(|| objects().ok()).unwrap_or(Subject::Objects(ModelName::Kv)))
+                Ok(guess_transactions_or_objects(history).unwrap_or(Subject::Objects(ModelName::Kv)))
             }
             Some(Consistency::Level(level)) if level != Level::Linearizable => {
-                Ok(transactions().unwrap_or(Subject::Objects(ModelName::Kv)))
+                Ok(Workload::guess(history).map_or(Subject::Objects(ModelName::Kv), Subject::Transactions))
             }
             // All models give the same verdict on an empty history.
             _ if history.is_empty() => Ok(Subject::Objects(ModelName::Register)),
-            Some(_) => transactions().map_or_else(objects, Ok),
-            None => {
-                let before = || {
-                    Invariant::guess_before_models(history)
-                        .or_else(|| comments_workload(history))
-                        .map(Subject::Invariant)
-                };
-                let some = transactions().or_else(before).or_else(|| objects().ok()).or_else(invariant);
-                some.map_or_else(objects, Ok)
-            }
+            Some(_) => guess_transactions_or_objects(history),
+            None => guess_any(history),
         }
+    }
+}
+
+fn guess_transactions_or_objects(history: &History) -> Result<Subject, Unclear> {
+    match Workload::guess(history) {
+        Some(workload) => Ok(Subject::Transactions(workload)),
+        None => Ok(Subject::Objects(model::fit(history)?)),
+    }
+}
+
+fn guess_any(history: &History) -> Result<Subject, Unclear> {
+    if let Some(workload) = Workload::guess(history) {
+        return Ok(Subject::Transactions(workload));
+    }
+    if let Some(invariant) = Invariant::guess_before_models(history).or_else(|| comments_workload(history)) {
+        return Ok(Subject::Invariant(invariant));
+    }
+
+    match model::fit(history) {
+        Ok(model) => Ok(Subject::Objects(model)),
+        Err(no_model) => Invariant::guess(history).map(Subject::Invariant).ok_or(Unclear::Objects(no_model)),
     }
 }
 

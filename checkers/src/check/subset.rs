@@ -55,28 +55,32 @@ impl Subset {
     }
 
     fn anomaly(&self, anomaly: Anomaly) -> Anomaly {
-        let id = |id| self.id(id);
-        let ids = |ids: Vec<OperationId>| ids.into_iter().map(id).collect::<Vec<_>>();
-        let edge = |edge: Edge| Edge { from: id(edge.from), to: id(edge.to), ..edge };
-        let zone = |zone: Zone| Zone {
-            operations: ids(zone.operations),
-            from: self.position(zone.from),
-            to: self.position(zone.to),
-            ..zone
-        };
-        let order = |order: PartialOrder| PartialOrder {
-            taken: ids(order.taken),
-            refused: order.refused.into_iter().map(|(refused, why)| (id(refused), why)).collect(),
-            ..order
-        };
         Anomaly {
-            proof: ids(anomaly.proof),
-            sources: ids(anomaly.sources),
-            edges: anomaly.edges.into_iter().map(edge).collect(),
-            zones: anomaly.zones.map(|zones| zones.map(zone)),
-            orders: anomaly.orders.into_iter().map(order).collect(),
+            proof: self.operations(anomaly.proof),
+            sources: self.operations(anomaly.sources),
+            edges: anomaly.edges.into_iter().map(|edge| self.edge(edge)).collect(),
+            zones: anomaly.zones.map(|zones| zones.map(|zone| self.zone(zone))),
+            orders: anomaly.orders.into_iter().map(|order| self.order(order)).collect(),
             impossible_by: self.position(anomaly.impossible_by),
             ..anomaly
         }
+    }
+
+    fn operations(&self, ids: Vec<OperationId>) -> Vec<OperationId> {
+        ids.into_iter().map(|id| self.id(id)).collect()
+    }
+
+    fn edge(&self, edge: Edge) -> Edge {
+        Edge { from: self.id(edge.from), to: self.id(edge.to), ..edge }
+    }
+
+    fn zone(&self, zone: Zone) -> Zone {
+        let operations = self.operations(zone.operations);
+        Zone { operations, from: self.position(zone.from), to: self.position(zone.to), ..zone }
+    }
+
+    fn order(&self, order: PartialOrder) -> PartialOrder {
+        let refused = order.refused.into_iter().map(|(id, why)| (self.id(id), why)).collect();
+        PartialOrder { taken: self.operations(order.taken), refused, ..order }
     }
 }

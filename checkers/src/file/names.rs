@@ -78,45 +78,64 @@ pub(super) fn known(
         let names: Vec<_> = names.into_iter().map(|name| (name.to_owned(), "txn".to_owned())).collect();
         return (history.renamed(&names), asked);
     }
-    let is_there = |name: &str| history.id_of(&Value::text(name)).is_some();
-    let is_wanted = |other: &str, usual: &str| match asked {
-        Some(Subject::Objects(model)) => !model.supports(other) && model.supports(usual),
-        _ => true,
-    };
-    let writes_nil = |name: &str| {
-        let mut deletes = history.operations().filter(|operation| operation.function() == name);
-        !DELETES.contains(&name) || deletes.all(|operation| *operation.argument() == Value::Nil)
-    };
-    let found =
-        SYNONYMS.iter().filter(|(other, usual)| is_there(other) && is_wanted(other, usual) && writes_nil(other));
-    let found: Vec<_> = found.map(|(other, usual)| ((*other).to_owned(), (*usual).to_owned())).collect();
-    let is_known = || asked.is_none() && Subject::guess(&history, consistency).is_ok() && !is_of_other_values(&history);
-    if found.is_empty() || is_known() {
+
+    let synonyms = SYNONYMS.iter().filter(|(synonym, usual)| may_rename(&history, asked, synonym, usual));
+    let synonyms: Vec<_> = synonyms.map(|&(synonym, usual)| (synonym.to_owned(), usual.to_owned())).collect();
+    if synonyms.is_empty() {
         return (history, asked);
     }
+    if asked.is_none() && Subject::guess(&history, consistency).is_ok() && !is_of_other_values(&history) {
+        return (history, None);
+    }
+
     // A gossiped value must become visible on all nodes, but not immediately.
-    let is_broadcast = asked.is_none() && consistency.is_none() && is_there("broadcast");
-    (history.renamed(&found), asked.or(is_broadcast.then_some(Subject::Invariant(Invariant::SetFull))))
+    let is_broadcast = asked.is_none() && consistency.is_none() && has_text(&history, "broadcast");
+    let subject = if is_broadcast { Some(Subject::Invariant(Invariant::SetFull)) } else { asked };
+    (history.renamed(&synonyms), subject)
+}
+
+fn may_rename(history: &History, asked: Option<Subject>, synonym: &str, usual: &str) -> bool {
+    if !has_text(history, synonym) {
+        return false;
+    }
+    if let Some(Subject::Objects(model)) = asked
+        && (model.supports(synonym) || !model.supports(usual))
+    {
+        return false;
+    }
+
+    let mut calls = history.operations().filter(|operation| operation.function() == synonym);
+    !DELETES.contains(&synonym) || calls.all(|delete| *delete.argument() == Value::Nil)
+}
+
+/// True if the text is one of the history's values, which include the names of its functions.
+fn has_text(history: &History, text: &str) -> bool {
+    history.id_of(&Value::text(text)).is_some()
 }
 
 /// Rewrites the argument of `cas` as `[expected new]` where it is an object such as `{"old":1,"new":2}`.
 pub(super) fn with_pairs(history: History) -> History {
     let is_named = |one: Operation<'_>| one.function() == "cas" && matches!(one.argument(), Value::Map(_));
-    if history.id_of(&Value::text("cas")).is_none() || !history.operations().any(is_named) {
+    if !has_text(&history, "cas") || !history.operations().any(is_named) {
         return history;
     }
-    history.with_values(|value| {
-        let Value::Map(fields) = value else { return value.clone() };
-        let field = |names: &[&str]| {
-            let is_one =
-                |name: &Value| matches!(name, Value::Text(name) if names.contains(&&*name.to_ascii_lowercase()));
-            fields.iter().find(|(name, _)| is_one(name)).map(|(_, value)| value.clone())
-        };
-        match (field(&["old", "expected", "expect", "from", "current"]), field(&["new", "to", "desired", "value"])) {
-            (Some(old), Some(new)) if fields.len() == 2 => Value::pair(old, new),
-            _ => value.clone(),
-        }
-    })
+    history.with_values(|value| named_pair(value).unwrap_or_else(|| value.clone()))
+}
+
+fn named_pair(value: &Value) -> Option<Value> {
+    let Value::Map(fields) = value else { return None };
+    if fields.len() != 2 {
+        return None;
+    }
+
+    let expected = field_named(fields, &["old", "expected", "expect", "from", "current"])?;
+    let new = field_named(fields, &["new", "to", "desired", "value"])?;
+    Some(Value::pair(expected.clone(), new.clone()))
+}
+
+fn field_named<'a>(fields: &'a [(Value, Value)], names: &[&str]) -> Option<&'a Value> {
+    let is_wanted = |name: &Value| matches!(name, Value::Text(name) if names.contains(&&*name.to_ascii_lowercase()));
+    fields.iter().find(|(name, _)| is_wanted(name)).map(|(_, value)| value)
 }
 
 /// Unwraps the answer of a `cas` or a lock if it is an object around a Boolean, such as `{"swapped":false}`.
@@ -176,7 +195,7 @@ fn in_lower_case(history: History) -> History {
         let (first, rest) = name.split_at(1);
         [name.to_ascii_uppercase(), first.to_ascii_uppercase() + rest].map(|other| (other, name.to_owned()))
     });
-    let found: Vec<_> = spellings.filter(|(other, _)| history.id_of(&Value::text(other)).is_some()).collect();
+    let found: Vec<_> = spellings.filter(|(other, _)| has_text(&history, other)).collect();
     if found.is_empty() { history } else { history.renamed(&found) }
 }
 

@@ -30,21 +30,23 @@ impl OperationCounts {
     pub(super) fn new(history: &History, subject: Subject, is_wanted: impl Fn(OperationId) -> bool) -> OperationCounts {
         // These objects never return nil, so nil means that the answer is missing.
         let is_filled = matches!(subject.model_kind(), Some(ModelKind::Set | ModelKind::Counter));
+
         let mut functions: FxHashMap<ValueId, (&str, Outcomes)> = FxHashMap::default();
         for operation in history.operations().filter(|operation| is_wanted(operation.id())) {
-            let first = || (operation.function(), Outcomes::default());
-            let (function, of) = functions.entry(operation.function_id()).or_insert_with(first);
+            let entry = functions.entry(operation.function_id());
+            let (function, outcomes) = entry.or_insert_with(|| (operation.function(), Outcomes::default()));
             match operation.outcome() {
-                Outcome::Ok => {
-                    of.ok += 1;
-                    of.unrecorded +=
-                        usize::from(is_filled && *function == "read" && operation.result_id() == ValueId::NIL);
+                Outcome::Ok if is_filled && *function == "read" && operation.result_id() == ValueId::NIL => {
+                    outcomes.ok += 1;
+                    outcomes.unrecorded += 1;
                 }
-                Outcome::Fail => of.fail += 1,
-                Outcome::Info => of.info += 1,
+                Outcome::Ok => outcomes.ok += 1,
+                Outcome::Fail => outcomes.fail += 1,
+                Outcome::Info => outcomes.info += 1,
             }
         }
-        OperationCounts(functions.into_values().map(|(name, of)| (name.to_owned(), of)).collect())
+
+        OperationCounts(functions.into_values().map(|(name, outcomes)| (name.to_owned(), outcomes)).collect())
     }
 
     pub(super) fn and(mut self, others: &OperationCounts) -> OperationCounts {

@@ -29,9 +29,9 @@ pub(super) struct Settlement<'q> {
 
 impl<'q> Settlement<'q> {
     pub(crate) fn new(questions: &'q [OpenQuestion], verdict: VerdictKind, trial: Option<Trial<'_>>) -> Settlement<'q> {
-        let with_stake = |wanted| questions.iter().filter(move |question| stake(question, verdict) == wanted);
+        let with_stake = |wanted| Vec::from_iter(questions.iter().filter(|one| stake(one, verdict) == wanted));
         let mut settlement = Settlement::default();
-        settlement.open.extend(with_stake(Stake::Open).map(|question| (question, with_choices(question))));
+        settlement.leave_open(&with_stake(Stake::Open));
 
         if verdict == Unknown {
             // Such a field may hold what was missing for a verdict.
@@ -39,46 +39,69 @@ impl<'q> Settlement<'q> {
             settlement.notes.extend(unused.map(with_choices));
         }
 
+        let to_try = with_stake(Stake::Tried);
         let Some(trial) = trial else {
-            for question in with_stake(Stake::Tried) {
-                let sentence = format!("{}; only a file or a short pipe can be judged twice", with_choices(question));
-                if verdict == Valid && question.is_about_answer() {
-                    settlement.open.push((question, sentence));
-                } else {
-                    settlement.notes.push(sentence);
-                }
-            }
+            settlement.leave_untried(&to_try, verdict);
             return settlement;
         };
 
-        let change = |question: &OpenQuestion| change(question, verdict, trial);
-        if verdict == Invalid {
-            for (question, sentence) in settlement.open.iter_mut().take(MAX_NOTED) {
-                *sentence = change(question).unwrap_or_else(|| with_choices(question));
-            }
-        }
-        settlement.open.extend(with_stake(Stake::Tried).filter_map(|question| Some((question, change(question)?))));
-        if !settlement.open.is_empty() {
+        settlement.try_each(&to_try, verdict, trial);
+        if settlement.is_open() {
             return settlement;
         }
 
-        // A key may have several parts, and several words may have been read too strictly at once.
-        let (fields, words) = with_stake(Stake::Tried).partition::<Vec<_>, _>(|question| question.assumed == "ignored");
-        for group in [fields, words].into_iter().filter(|group| group.len() > 1 && verdict == Invalid) {
-            let names: Vec<_> =
-                group.iter().filter_map(|question| Some(pair(question, question.others.last()?))).collect();
-            if trial(&names) == Some(Valid) {
-                settlement.open.extend(group.into_iter().map(|question| (question, with_choices(question))));
+        if verdict == Invalid {
+            settlement.try_together(&to_try, trial);
+        }
+        settlement.add_notes(&with_stake(Stake::Noted), verdict, trial);
+        settlement
+    }
+
+    fn leave_open(&mut self, questions: &[&'q OpenQuestion]) {
+        self.open.extend(questions.iter().map(|&question| (question, with_choices(question))));
+    }
+
+    fn leave_untried(&mut self, questions: &[&'q OpenQuestion], verdict: VerdictKind) {
+        for &question in questions {
+            let sentence = format!("{}; only a file or a short pipe can be judged twice", with_choices(question));
+            if verdict == Valid && question.is_about_answer() {
+                self.open.push((question, sentence));
+            } else {
+                self.notes.push(sentence);
+            }
+        }
+    }
+
+    /// Opens each question for which another meaning changes the verdict.
+    fn try_each(&mut self, questions: &[&'q OpenQuestion], verdict: VerdictKind, trial: Trial<'_>) {
+        // The questions that are open already stay so. A trial can only improve their sentences.
+        if verdict == Invalid {
+            for (question, sentence) in self.open.iter_mut().take(MAX_NOTED) {
+                *sentence = change(question, verdict, trial).unwrap_or_else(|| with_choices(question));
             }
         }
 
-        for (nth, question) in with_stake(Stake::Noted).enumerate() {
-            let changed = if nth < MAX_NOTED { change(question) } else { None };
+        self.open.extend(questions.iter().filter_map(|&question| Some((question, change(question, verdict, trial)?))));
+    }
+
+    /// A key may have several parts, and several words may have been read too strictly at once.
+    fn try_together(&mut self, questions: &[&'q OpenQuestion], trial: Trial<'_>) {
+        let (fields, words): (Vec<&OpenQuestion>, _) = questions.iter().partition(|one| one.assumed == "ignored");
+        for group in [fields, words].into_iter().filter(|group| group.len() > 1) {
+            let names: Vec<_> = group.iter().filter_map(|one| Some(pair(one, one.others.last()?))).collect();
+            if trial(&names) == Some(Valid) {
+                self.leave_open(&group);
+            }
+        }
+    }
+
+    fn add_notes(&mut self, questions: &[&OpenQuestion], verdict: VerdictKind, trial: Trial<'_>) {
+        for (nth, question) in questions.iter().enumerate() {
+            let changed = if nth < MAX_NOTED { change(question, verdict, trial) } else { None };
             // A field that would rule out a pass is always named with a violation.
             let named = (question.for_valid == Stake::Open).then(|| question.finding.clone());
-            settlement.notes.extend(changed.or(named));
+            self.notes.extend(changed.or(named));
         }
-        settlement
     }
 
     /// Asks about an ignored field, with whose new name the history is valid.

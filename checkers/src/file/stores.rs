@@ -5,65 +5,114 @@ use std::collections::HashSet;
 
 use shakedown_history::internal::is_zero;
 
-use super::{CheckOptions, Request, names};
+use super::{Request, names};
 use crate::check::{Question, Subject};
+use crate::history::StoreFunction::{Append, Cas, Decrement, Delete, Get, Increment, Put};
 use crate::history::{Account, Mapping, OpenQuestion, Outcome, StoreFunction};
 use crate::model::{ModelKind, ModelName};
 use crate::{Consistency, History, Level, Operation, Value};
 
+const LINEARIZABLE: Consistency = Consistency::Level(Level::Linearizable);
+
 /// True if a history has more than the requested model judges, and the model `store` has a use for it.
 pub(super) fn is_needed(history: &History, account: &Account, request: &Request) -> bool {
-    use StoreFunction::{Append, Cas, Decrement, Delete, Get, Increment, Put};
-    let linearizable = Consistency::Level(Level::Linearizable);
-    let asked = request.subject;
-    let CheckOptions { consistency, initial, .. } = &request.options;
-    let (consistency, initial) = (*consistency, initial.as_ref());
-    if asked.and_then(Subject::model_kind) == Some(ModelKind::Store) {
+    if request.subject.and_then(Subject::model_kind) == Some(ModelKind::Store) {
         return false;
     }
 
     let beyond = account.beyond_plain();
-    let functions: Option<Vec<_>> = beyond.functions.iter().map(|name| StoreFunction::named(name)).collect();
-    let Some(functions) = functions else { return false };
-
-    let has_only = |plain: &[StoreFunction]| functions.iter().all(|function| plain.contains(function));
-    let are_strings = has_only(&[Get, Put, Append]);
-    let are_plain = are_strings || has_only(&[Get, Put, Cas, Delete]) || has_only(&[Get, Increment, Decrement]);
+    let Some(functions) = Functions::new(&beyond.functions) else { return false };
     let has_more = beyond.has_fields || beyond.has_parts || !beyond.results.is_empty();
-    let is_of_string_kv = beyond.functions.iter().all(|name| ModelName::StringKv.supports(&name.to_lowercase()));
-    let needs_empty_text = || {
-        !is_of_string_kv
-            && reads_empty_text(history)
-            && (!are_strings || initial.is_none() && has_only_text_for_nil(history))
-    };
-    let has = |function| functions.contains(&function);
-    let appends_under_other_names = has(Append) && has(Put) && !is_of_string_kv;
-    // A register returns to nil when it is deleted, and a key of a store to its initial value.
-    let deletes_to_initial = || has(Delete) && initial.is_some_and(|initial| stands_for_nil(initial, history));
-    // The other models take a read of nil for one that was not recorded, unless they begin with nil.
-    let begins_with_value = has(Increment) || has(Decrement) || initial.is_some_and(|initial| *initial != Value::Nil);
-    let declares_missing_keys = request.reader().mapping().is_some_and(|mapping| {
-        mapping.missing().is_some() || mapping.has_opaque_values() && begins_with_value && reads_nil(history)
-    });
-    let has_other_missing_keys = || match request.reader().mapping() {
-        // The model of strings takes empty text for nil.
-        Some(_) => history.id_of(&Value::text("")).is_some(),
-        None => deletes_to_initial() || needs_empty_text(),
-    };
-    // A register can only be deleted without an argument.
-    let deletes_with_padding = || has(Delete) && history.operations().any(is_padded_delete);
-    let fits_no_other = asked.is_none()
-        && (!are_plain || appends_under_other_names || has_other_missing_keys() || deletes_with_padding());
-    if !(has_more || declares_missing_keys || fits_no_other) || consistency.is_some_and(|asked| asked != linearizable) {
+    let declares_missing_keys = declares_missing_keys(history, &functions, request);
+    let fits_no_other = request.subject.is_none() && fits_no_other(history, &functions, request);
+    if !(has_more || declares_missing_keys || fits_no_other) {
         return false;
     }
 
-    let (history, subject) = names::known(history.clone(), asked, consistency);
-    let Ok(subject) = subject.map_or_else(|| Subject::guess(&history, consistency), Ok) else {
+    request.options.consistency.is_none_or(|asked| asked == LINEARIZABLE)
+        && can_replace_model(history, request, beyond.has_fields)
+}
+
+/// The functions of a history, all of which a store has.
+struct Functions {
+    all: Vec<StoreFunction>,
+    /// True if the model of strings knows all their names.
+    are_of_string_kv: bool,
+}
+
+impl Functions {
+    fn new(names: &[String]) -> Option<Functions> {
+        Some(Functions {
+            all: names.iter().map(|name| StoreFunction::named(name)).collect::<Option<_>>()?,
+            are_of_string_kv: names.iter().all(|name| ModelName::StringKv.supports(&name.to_lowercase())),
+        })
+    }
+
+    fn has(&self, function: StoreFunction) -> bool {
+        self.all.contains(&function)
+    }
+
+    fn has_only(&self, allowed: &[StoreFunction]) -> bool {
+        self.all.iter().all(|function| allowed.contains(function))
+    }
+
+    fn are_strings(&self) -> bool {
+        self.has_only(&[Get, Put, Append])
+    }
+
+    /// True for the functions of strings, of registers or of counters.
+    fn are_plain(&self) -> bool {
+        self.are_strings() || self.has_only(&[Get, Put, Cas, Delete]) || self.has_only(&[Get, Increment, Decrement])
+    }
+}
+
+fn declares_missing_keys(history: &History, functions: &Functions, request: &Request) -> bool {
+    let Some(mapping) = request.reader().mapping() else { return false };
+
+    // The other models take a read of nil for one that was not recorded, unless they begin with nil.
+    let has_initial = request.options.initial.as_ref().is_some_and(|initial| *initial != Value::Nil);
+    let begins_with_value = has_initial || functions.has(Increment) || functions.has(Decrement);
+    mapping.missing().is_some() || mapping.has_opaque_values() && begins_with_value && reads_nil(history)
+}
+
+fn fits_no_other(history: &History, functions: &Functions, request: &Request) -> bool {
+    let appends_under_other_names = functions.has(Append) && functions.has(Put) && !functions.are_of_string_kv;
+    if !functions.are_plain() || appends_under_other_names || has_other_missing_keys(history, functions, request) {
+        return true;
+    }
+
+    // A register can only be deleted without an argument.
+    functions.has(Delete) && history.operations().any(is_padded_delete)
+}
+
+/// True if missing keys read as a value that the other models would misunderstand.
+fn has_other_missing_keys(history: &History, functions: &Functions, request: &Request) -> bool {
+    // The model of strings takes empty text for nil.
+    if request.reader().mapping().is_some() {
+        return history.id_of(&Value::text("")).is_some();
+    }
+
+    // A register returns to nil when it is deleted, and a key of a store to its initial value.
+    let initial = request.options.initial.as_ref();
+    if functions.has(Delete) && initial.is_some_and(|initial| stands_for_nil(initial, history)) {
+        return true;
+    }
+
+    !functions.are_of_string_kv
+        && reads_empty_text(history)
+        && (!functions.are_strings() || initial.is_none() && has_only_text_for_nil(history))
+}
+
+/// True if the model `store` covers the model that would otherwise judge the history.
+fn can_replace_model(history: &History, request: &Request, has_fields: bool) -> bool {
+    let consistency = request.options.consistency;
+    let (history, subject) = names::known(history.clone(), request.subject, consistency);
+    let Some(subject) = subject.or_else(|| Subject::guess(&history, consistency).ok()) else {
         return !names::grows_lists(&history);
     };
+
     match subject.model_kind() {
-        Some(ModelKind::Register) => beyond.has_fields || !Question::new(subject, linearizable).has_versions(&history),
+        Some(ModelKind::Register) => has_fields || !Question::new(subject, LINEARIZABLE).has_versions(&history),
         kind => matches!(kind, Some(ModelKind::Strings | ModelKind::Counter)),
     }
 }

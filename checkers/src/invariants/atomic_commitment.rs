@@ -169,34 +169,30 @@ fn named(transaction: u64, breach: Breach) -> Breach {
 }
 
 fn by_transaction(trace: &[Entry]) -> (BTreeMap<u64, Transaction>, Failures) {
-    let mut transactions: BTreeMap<u64, Transaction> = BTreeMap::new();
+    let mut transactions = BTreeMap::new();
     let mut failures = Failures::default();
     for (place, entry) in trace.iter().enumerate() {
-        let new = || Transaction { first: place, ..Transaction::default() };
-        match &entry.event {
-            CommitmentEvent::Began { transaction, participants } => {
-                let begun = transactions.entry(*transaction).or_insert_with(new);
-                begun.began.get_or_insert(place);
-                for participant in participants {
-                    begun.votes.entry(*participant).or_default();
-                }
+        match entry.event {
+            CommitmentEvent::Began { transaction, ref participants } => {
+                find_or_start(&mut transactions, transaction, place).begin(place, participants);
             }
             CommitmentEvent::Voted { transaction, participant, yes } => {
-                let votes = transactions.entry(*transaction).or_insert_with(new).votes.entry(*participant).or_default();
-                votes[usize::from(*yes)].get_or_insert(place);
+                let votes = find_or_start(&mut transactions, transaction, place).votes.entry(participant).or_default();
+                votes[usize::from(yes)].get_or_insert(place);
             }
             CommitmentEvent::Decided { transaction, participant, commit } => {
-                transactions.entry(*transaction).or_insert_with(new).decisions.push(Decision {
-                    place,
-                    who: *participant,
-                    commit: *commit,
-                });
+                let decision = Decision { place, who: participant, commit };
+                find_or_start(&mut transactions, transaction, place).decisions.push(decision);
             }
             CommitmentEvent::Failed => failures.begin(place),
             CommitmentEvent::Healed => failures.end(place),
         }
     }
     (transactions, failures)
+}
+
+fn find_or_start(transactions: &mut BTreeMap<u64, Transaction>, name: u64, place: usize) -> &mut Transaction {
+    transactions.entry(name).or_insert_with(|| Transaction { first: place, ..Transaction::default() })
 }
 
 /// The periods with failures, each from the first failure until all are repaired.
@@ -258,6 +254,13 @@ fn word(commit: bool) -> &'static str {
 }
 
 impl Transaction {
+    fn begin(&mut self, place: usize, participants: &[u32]) {
+        self.began.get_or_insert(place);
+        for &participant in participants {
+            self.votes.entry(participant).or_default();
+        }
+    }
+
     /// Returns the index of each participant's first decision.
     fn first_decisions(&self) -> BTreeMap<u32, usize> {
         let mut first = BTreeMap::new();

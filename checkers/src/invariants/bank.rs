@@ -243,35 +243,49 @@ fn judge_totals<'a>(
         (None, Some(usual)) => (usual.total.unwrap_or_default(), Some(usual.read)),
         (None, None) => return,
     };
-    let off = |read: &Snapshot<'a>| read.total.map_or(0, |total| total - expected);
-    let wrong: Vec<&Snapshot<'a>> = snapshots.all.iter().filter(|read| off(read) != 0).collect();
+
+    let wrong: Vec<WrongTotal<'a>> = snapshots.all.iter().filter_map(|read| WrongTotal::new(read, expected)).collect();
     findings.count("wrong-totals", wrong.len());
     let Some(first) = wrong.first() else { return };
-    let worst = wrong.iter().rev().max_by_key(|read| off(read).unsigned_abs()).unwrap_or(first);
-    findings.at_least("off-by-max", u64::try_from(off(worst).unsigned_abs()).unwrap_or(u64::MAX));
-    let by = |read: &Snapshot<'a>| {
-        let (amount, how) = (off(read).unsigned_abs(), if off(read) < 0 { "less" } else { "more" });
-        format!("{} together, {amount} {how}", expected + off(read))
-    };
+
+    // `max_by_key` returns the last of equal items, so the reversal selects the earliest read.
+    let worst = wrong.iter().rev().max_by_key(|one| one.off_by).unwrap_or(first);
+    findings.at_least("off-by-max", u64::try_from(worst.off_by).unwrap_or(u64::MAX));
+
     let against = match witness {
         Some(other) => format!("than process {} found {}", other.client(), other.ended()),
         None => format!("than the expected {expected}"),
     };
-    let describe = |read: &Snapshot<'a>| format!("{}, and they held {} {against}", said(read.read), by(read));
-    findings.list("wrong-total", &mut wrong.iter().map(|read| (read.read, describe(read))));
-    let rest = match wrong.len() {
-        1 => String::new(),
-        all => {
-            let (process, ended) = (worst.read.client(), worst.read.ended());
-            format!(
-                "{}; the largest difference is that of process {process} {ended}: {}",
-                others(all, "read"),
-                by(worst)
-            )
-        }
-    };
-    let sentence = describe(first) + &rest;
+    let describe = |one: &WrongTotal<'a>| format!("{}, and they held {} {against}", said(one.read), one.amounts());
+    findings.list("wrong-total", &mut wrong.iter().map(|one| (one.read, describe(one))));
+
+    let mut sentence = describe(first) + &others(wrong.len(), "read");
+    if wrong.len() > 1 {
+        let process = worst.read.client();
+        let ended = worst.read.ended();
+        sentence += &format!("; the largest difference is that of process {process} {ended}: {}", worst.amounts());
+    }
     findings.anomalies.push(anomaly("wrong-total", [first.read].into_iter().chain(witness), sentence));
+}
+
+struct WrongTotal<'a> {
+    read: Operation<'a>,
+    total: i128,
+    off_by: u128,
+    is_too_low: bool,
+}
+
+impl<'a> WrongTotal<'a> {
+    /// Returns `None` if the total is right or unknown.
+    fn new(snapshot: &Snapshot<'a>, expected: i128) -> Option<WrongTotal<'a>> {
+        let total = snapshot.total.filter(|total| *total != expected)?;
+        Some(WrongTotal { read: snapshot.read, total, off_by: total.abs_diff(expected), is_too_low: total < expected })
+    }
+
+    /// `95 together, 5 less`.
+    fn amounts(&self) -> String {
+        format!("{} together, {} {}", self.total, self.off_by, if self.is_too_low { "less" } else { "more" })
+    }
 }
 
 pub(super) fn mismatch(operation: Operation<'_>) -> Option<String> {

@@ -16,8 +16,9 @@
 //! `jepsen.checker/counter`, extended to amounts of both signs. *Cost:* O(n log n).
 
 use crate::History;
-use crate::history::{EventPosition, Operation, Outcome, Value};
+use crate::history::{EventPosition, Operation, OperationId, Outcome, Value};
 use crate::sorting::SharedSort;
+use crate::verdict::Anomaly;
 
 use super::objects::{Object, anomaly, objects, others};
 use super::{Findings, Options};
@@ -41,46 +42,65 @@ fn judge_object(object: &Object<'_>, initial: i128, findings: &mut Findings) {
     let perhaps = changes.iter().filter(|(change, _)| change.outcome() != Outcome::Fail);
     let possible = Sums::new(perhaps.map(|(change, amount)| (change.invoked(), *amount)).collect());
 
-    let (mut low, mut high) = (Vec::new(), Vec::new());
+    let mut too_low = Vec::new();
+    let mut too_high = Vec::new();
     for read in object.completed("read") {
         let Value::Int(value) = *read.result() else { continue };
+        let value = i128::from(value);
         findings.judged += 1;
         findings.count("reads", 1);
-        let (must, may) = (certain.before(read.invoked()), possible.before(read.completed()));
-        let (least, greatest) = (initial + must.added + may.taken, initial + may.added + must.taken);
-        if i128::from(value) < least {
-            low.push((read, least, greatest));
-        } else if i128::from(value) > greatest {
-            high.push((read, least, greatest));
+
+        let must = certain.before(read.invoked());
+        let may = possible.before(read.completed());
+        let least = initial + must.added + may.taken;
+        let greatest = initial + may.added + must.taken;
+        if value < least {
+            too_low.push(WrongRead { read, sign: 1, bound: least, off: initial + may.taken - value });
+        } else if value > greatest {
+            too_high.push(WrongRead { read, sign: -1, bound: greatest, off: initial + may.added - value });
         }
     }
-    for (name, wrong, sign) in [("counter-too-low", low, 1), ("counter-too-high", high, -1)] {
-        let describe = |&(read, least, greatest): &(Operation<'_>, i128, i128)| {
-            let short = if sign > 0 {
-                format!("the changes acknowledged before it began require at least {least}")
-            } else {
-                format!("all possible changes before it ended allow at most {greatest}")
-            };
-            let (process, value, object) = (read.client(), read.result(), object.name());
-            format!("process {process} read {value} from the counter{object} {}, but {short}", read.began())
+
+    for (name, wrong) in [("counter-too-low", too_low), ("counter-too-high", too_high)] {
+        findings.list(name, &mut wrong.iter().map(|one| (one.read, one.describe(object))));
+        let Some(first) = wrong.first() else { continue };
+
+        let proof = pushing(&changes, first.read, first.sign, first.off).into_iter().chain([first.read]);
+        let sentence = first.describe(object) + &others(wrong.len(), "read");
+        findings.anomalies.push(Anomaly { sources: first.opposing(&changes), ..anomaly(name, proof, sentence) });
+    }
+}
+
+/// A read outside its bounds.
+struct WrongRead<'a> {
+    read: Operation<'a>,
+    /// 1 if the counter was above the value read, -1 if it was below.
+    sign: i128,
+    /// The bound that the read violates.
+    bound: i128,
+    /// The counter after all possible changes of the opposite sign and no others, minus the value read.
+    off: i128,
+}
+
+impl WrongRead<'_> {
+    fn describe(&self, object: &Object<'_>) -> String {
+        let WrongRead { read, bound, .. } = self;
+        let why = if self.sign > 0 {
+            format!("the changes acknowledged before it began require at least {bound}")
+        } else {
+            format!("all possible changes before it ended allow at most {bound}")
         };
-        findings.list(name, &mut wrong.iter().map(|one| (one.0, describe(one))));
-        let Some(first @ &(read, ..)) = wrong.first() else { continue };
-        let Value::Int(value) = read.result() else { continue };
-        let sentence = describe(first) + &others(wrong.len(), "read");
-        // Assume that all other possible changes pulled the counter the opposite way.
-        let back = possible.before(read.completed());
-        let pulled = if sign > 0 { back.taken } else { back.added };
-        let mut proof = pushing(&changes, read, sign, initial + pulled - i128::from(*value));
-        proof.push(read);
-        let mut wrong = anomaly(name, proof, sentence);
-        let pulls = |(change, amount): &&(Operation<'_>, i128)| {
-            change.outcome() != Outcome::Fail && change.invoked() < read.completed() && amount * sign < 0
-        };
-        if changes.iter().filter(pulls).take(SHOWN + 1).count() <= SHOWN {
-            wrong.sources = changes.iter().filter(pulls).map(|(change, _)| change.id()).collect();
-        }
-        findings.anomalies.push(wrong);
+        let name = object.name();
+        format!("process {} read {} from the counter{name} {}, but {why}", read.client(), read.result(), read.began())
+    }
+
+    /// The possible changes of the opposite sign, unless there are too many to show.
+    fn opposing(&self, changes: &[(Operation<'_>, i128)]) -> Vec<OperationId> {
+        let opposing = changes.iter().filter(|(change, amount)| {
+            change.outcome() != Outcome::Fail && change.invoked() < self.read.completed() && amount * self.sign < 0
+        });
+        let opposing: Vec<OperationId> = opposing.take(SHOWN + 1).map(|(change, _)| change.id()).collect();
+        if opposing.len() <= SHOWN { opposing } else { Vec::new() }
     }
 }
 

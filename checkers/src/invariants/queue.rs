@@ -20,7 +20,8 @@
 //! *Source:* `jepsen.checker/total-queue`, which counts remaining elements and those taken by a crashed dequeue as
 //! lost. *Cost:* O(n log n).
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use indexmap::IndexMap;
+use rustc_hash::{FxBuildHasher, FxHashSet};
 
 use crate::History;
 use crate::history::{Operation, Outcome, Value};
@@ -49,6 +50,9 @@ struct Uses<'a> {
     out: Vec<Operation<'a>>,
 }
 
+/// All elements, in order of their first operation.
+type UsesByElement<'a> = IndexMap<&'a Value, Uses<'a>, FxBuildHasher>;
+
 /// The elements of a queue that violate a rule, and the numbers of others.
 #[derive(Default)]
 struct Tally<'u, 'a> {
@@ -63,7 +67,7 @@ struct Tally<'u, 'a> {
 
 impl<'u, 'a> Tally<'u, 'a> {
     /// `empty` is the last operation that found the queue empty.
-    fn new(uses_by_element: &'u [(&'a Value, Uses<'a>)], empty: Option<Operation<'a>>) -> Tally<'u, 'a> {
+    fn new(uses_by_element: &'u UsesByElement<'a>, empty: Option<Operation<'a>>) -> Tally<'u, 'a> {
         let mut tally = Tally::default();
         for (element, uses) in uses_by_element {
             // An element is missing if it was acknowledged and never dequeued. It is lost only if the queue was found empty
@@ -140,7 +144,7 @@ fn judge_object<'a>(object: &Object<'a>, options: &Options, findings: &mut Findi
 /// Describes the first lost element. The `taken` dequeues of unknown outcome may have taken some of the others.
 fn lost_element<'a>(
     object: &Object<'a>,
-    uses_by_element: &[(&'a Value, Uses<'a>)],
+    uses_by_element: &UsesByElement<'a>,
     lost: &[(&'a Value, Operation<'a>)],
     taken: usize,
     empty: Operation<'a>,
@@ -204,39 +208,32 @@ impl<'a> Uses<'a> {
     }
 }
 
-/// Returns all elements in order of their first operation.
-fn uses_by_element<'a>(object: &Object<'a>) -> Vec<(&'a Value, Uses<'a>)> {
-    let mut places: FxHashMap<&Value, usize> = FxHashMap::default();
-    let mut uses_by_element: Vec<(&Value, Uses<'_>)> = Vec::new();
-    let mut of = |element: &'a Value, note: &dyn Fn(&mut Uses<'a>)| {
-        let at = *places.entry(element).or_insert_with(|| {
-            uses_by_element.push((element, Uses::default()));
-            uses_by_element.len() - 1
-        });
-        note(&mut uses_by_element[at].1);
-    };
+fn uses_by_element<'a>(object: &Object<'a>) -> UsesByElement<'a> {
+    let mut all = UsesByElement::default();
     for &operation in &object.operations {
         match (operation.function(), operation.outcome()) {
-            ("enqueue", Outcome::Ok) => of(operation.argument(), &|uses| {
+            ("enqueue", Outcome::Ok) => {
+                let uses = all.entry(operation.argument()).or_default();
                 uses.acknowledged.push(operation);
                 uses.possible.push(operation);
-            }),
-            ("enqueue", Outcome::Info) => of(operation.argument(), &|uses| uses.possible.push(operation)),
+            }
+            ("enqueue", Outcome::Info) => all.entry(operation.argument()).or_default().possible.push(operation),
             ("dequeue", Outcome::Ok) if !is_empty_answer(operation.result()) => {
-                of(operation.result(), &|uses| uses.out.push(operation));
+                all.entry(operation.result()).or_default().out.push(operation);
             }
             ("drain", Outcome::Ok) => {
                 for element in drained(operation) {
-                    of(element, &|uses| uses.out.push(operation));
+                    all.entry(element).or_default().out.push(operation);
                 }
             }
             _ => {}
         }
     }
-    for (_, uses) in &mut uses_by_element {
+
+    for uses in all.values_mut() {
         uses.out.shared_sort_by_key(|out| out.completed());
     }
-    uses_by_element
+    all
 }
 
 fn drained(operation: Operation<'_>) -> &[Value] {
@@ -278,14 +275,14 @@ fn took_unknown(operation: Operation<'_>) -> bool {
 /// Returns the lost enqueues. If equal elements were dequeued, adds the other enqueues of the element, and returns
 /// these dequeues as a second list.
 fn proof_of_loss<'a>(
-    uses_by_element: &[(&Value, Uses<'a>)],
+    uses_by_element: &UsesByElement<'a>,
     lost: &[(&Value, Operation<'a>)],
 ) -> (Vec<Operation<'a>>, Vec<Operation<'a>>) {
     let mut proof: Vec<Operation<'a>> = lost.iter().map(|(_, enqueue)| *enqueue).collect();
     let mut came_out = Vec::new();
     let wanted: FxHashSet<&Value> = lost.iter().map(|(element, _)| *element).collect();
-    let shared = |(element, uses): &&(&Value, Uses<'a>)| !uses.out.is_empty() && wanted.contains(element);
-    for (_, uses) in uses_by_element.iter().filter(shared) {
+    let shared = uses_by_element.iter().filter(|&(element, uses)| !uses.out.is_empty() && wanted.contains(element));
+    for (_, uses) in shared {
         let earliest = uses.earliest();
         proof.extend(&earliest[..uses.out.len().min(earliest.len())]);
         came_out.extend(&uses.out);

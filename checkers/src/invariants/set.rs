@@ -76,10 +76,11 @@ pub(super) fn adds<'a>(object: &Object<'a>) -> (Vec<Adds<'a>>, FxHashMap<&'a Val
     (adds, places)
 }
 
-fn judge_object<'a>(object: &Object<'a>, options: &Options, findings: &mut Findings) {
+fn judge_object(object: &Object<'_>, options: &Options, findings: &mut Findings) {
     let name = object.name();
     let (adds, places) = adds(object);
     findings.count("attempted", adds.len());
+
     let last = object.completed("read").filter_map(|read| Some((read, elements(read.result())?))).last();
     let Some((read, seen)) = last else {
         if !adds.is_empty() {
@@ -89,57 +90,66 @@ fn judge_object<'a>(object: &Object<'a>, options: &Options, findings: &mut Findi
     };
     findings.judged += 1;
     judge_duplicates(&seen, read, &name, options, findings);
-    let seen: FxHashSet<&Value> = seen.into_iter().collect();
+
+    let last = LastRead { read, seen: seen.into_iter().collect(), name };
     let removed = Removed::by_value(object);
-    // An acknowledged add after which the read must show the element.
-    let kept = |adds: &Adds<'a>| match removed.get(adds.element) {
-        Some(removed) => removed.kept(read),
-        None => adds.acknowledged.filter(|add| add.completed() < read.invoked()),
-    };
-    let acknowledged = |adds: &&Adds<'a>| kept(adds).is_some();
-    let lost: Vec<&Adds<'a>> = adds.iter().filter(acknowledged).filter(|adds| !seen.contains(adds.element)).collect();
-    let recovered =
-        |adds: &&Adds<'a>| adds.acknowledged.is_none() && adds.possible < NEVER && seen.contains(adds.element);
-    findings.count("acknowledged", adds.iter().filter(acknowledged).count());
-    findings.count("recovered", adds.iter().filter(recovered).count());
-    findings.count("lost", lost.len());
-    if let Some((first, add)) = lost.first().and_then(|adds| Some((adds, kept(adds)?))) {
+    last.judge_lost(&adds, &removed, findings);
+    if !removed.is_empty() {
+        last.judge_removed(&adds, &removed, findings);
+    }
+    last.judge_unexpected(&adds, &places, findings);
+}
+
+/// The read that determines the state of each element.
+struct LastRead<'a> {
+    read: Operation<'a>,
+    seen: FxHashSet<&'a Value>,
+    /// The [name](Object::name) of the set.
+    name: String,
+}
+
+impl<'a> LastRead<'a> {
+    fn judge_lost(&self, adds: &[Adds<'a>], removed: &FxHashMap<&'a Value, Removed<'a>>, findings: &mut Findings) {
+        let LastRead { read, seen, name } = self;
+        let kept = adds.iter().filter_map(|adds| self.required_add(adds, removed));
+        let lost: Vec<Operation<'a>> = kept.clone().filter(|add| !seen.contains(add.argument())).collect();
+        let unacknowledged = adds.iter().filter(|adds| adds.acknowledged.is_none() && adds.possible < NEVER);
+
+        findings.count("acknowledged", kept.count());
+        findings.count("recovered", unacknowledged.filter(|adds| seen.contains(adds.element)).count());
+        findings.count("lost", lost.len());
+
+        let Some(&add) = lost.first() else { return };
         let sentence = format!(
             "process {} had added {} {}, but a later read{name}, by process {} {}, does not show it{}",
             add.client(),
-            first.element,
+            add.argument(),
             add.ended(),
             read.client(),
             read.began(),
-            others_by_name(lost.len(), "element", lost.iter().map(|adds| adds.element)),
+            others_by_name(lost.len(), "element", lost.iter().map(|add| add.argument())),
         );
-        findings.anomalies.push(anomaly("lost-element", [add, read], sentence));
+        findings.anomalies.push(anomaly("lost-element", [add, *read], sentence));
     }
-    if !removed.is_empty() {
-        let shown = adds.iter().map(|adds| adds.element).filter(|element| seen.contains(element));
-        judge_removed(shown, &removed, read, &name, findings);
-    }
-    let mut unexpected: Vec<&Value> =
-        seen.into_iter().filter(|element| !may_be_seen(element, &adds, &places, read)).collect();
-    unexpected.sort_unstable();
-    findings.count("unexpected", unexpected.len());
-    if let Some(first) = unexpected.first() {
-        findings.anomalies.push(unexpected_element(first, read, &name, unexpected.len(), places.contains_key(*first)));
-    }
-}
 
-/// Finds the shown elements that had been removed.
-fn judge_removed<'a>(
-    shown: impl Iterator<Item = &'a Value>,
-    removed: &FxHashMap<&'a Value, Removed<'a>>,
-    read: Operation<'a>,
-    name: &str,
-    findings: &mut Findings,
-) {
-    let back: Vec<(&Value, Vec<Operation<'a>>)> =
-        shown.filter_map(|element| Some((element, removed.get(element)?.taken_out(read)?))).collect();
-    findings.count("resurrected", back.len());
-    if let Some((element, proof @ [.., remove])) = back.first().map(|(element, proof)| (element, proof.as_slice())) {
+    /// Returns an acknowledged add after which the read must show the element.
+    fn required_add(&self, adds: &Adds<'a>, removed: &FxHashMap<&'a Value, Removed<'a>>) -> Option<Operation<'a>> {
+        match removed.get(adds.element) {
+            Some(removed) => removed.kept(self.read),
+            None => adds.acknowledged.filter(|add| add.completed() < self.read.invoked()),
+        }
+    }
+
+    /// Finds the shown elements that had been removed.
+    fn judge_removed(&self, adds: &[Adds<'a>], removed: &FxHashMap<&'a Value, Removed<'a>>, findings: &mut Findings) {
+        let LastRead { read, seen, name } = self;
+        let shown = adds.iter().map(|adds| adds.element).filter(|element| seen.contains(element));
+        let back: Vec<(&Value, Vec<Operation<'a>>)> =
+            shown.filter_map(|element| Some((element, removed.get(element)?.taken_out(*read)?))).collect();
+        findings.count("resurrected", back.len());
+
+        let Some((element, proof)) = back.first() else { return };
+        let Some(remove) = proof.last() else { return };
         let sentence = format!(
             "process {} had removed {element} {}, but a later read{name}, by process {} {}, shows it{}",
             remove.client(),
@@ -148,7 +158,16 @@ fn judge_removed<'a>(
             read.began(),
             others_by_name(back.len(), "element", back.iter().map(|(element, _)| *element)),
         );
-        findings.anomalies.push(anomaly("resurrected-element", proof.iter().copied().chain([read]), sentence));
+        findings.anomalies.push(anomaly("resurrected-element", proof.iter().copied().chain([*read]), sentence));
+    }
+
+    fn judge_unexpected(self, adds: &[Adds<'a>], places: &FxHashMap<&Value, usize>, findings: &mut Findings) {
+        let LastRead { read, seen, name } = self;
+        let unexpected = Vec::from_iter(seen.into_iter().filter(|element| !may_be_seen(element, adds, places, read)));
+        findings.count("unexpected", unexpected.len());
+
+        let Some(&first) = unexpected.iter().min() else { return };
+        findings.anomalies.push(unexpected_element(first, read, &name, unexpected.len(), places.contains_key(first)));
     }
 }
 
@@ -173,25 +192,25 @@ struct Removed<'a> {
 impl<'a> Removed<'a> {
     fn by_value(object: &Object<'a>) -> FxHashMap<&'a Value, Removed<'a>> {
         let mut all: FxHashMap<&Value, Removed<'a>> = FxHashMap::default();
-        let possible = |function| {
-            let mine = move |o: &Operation<'a>| o.function() == function && o.outcome() != Outcome::Fail;
-            object.operations.iter().copied().filter(mine)
-        };
-        for remove in possible("remove") {
+        for remove in possible(object, "remove") {
             all.entry(remove.argument()).or_default().removes.push(remove);
         }
+        // A set that only grows needs no pass over the elements of all its reads.
         if all.is_empty() {
             return all;
         }
-        for add in possible("add") {
+
+        for add in possible(object, "add") {
             if let Some(removed) = all.get_mut(add.argument()) {
                 removed.adds.push(add);
             }
         }
+
         for read in object.completed("read") {
             for element in elements(read.result()).into_iter().flatten() {
-                let Some(removed) = all.get_mut(element) else { continue };
-                if removed.seen.is_none_or(|seen| read.completed() < seen.completed()) {
+                if let Some(removed) = all.get_mut(element)
+                    && removed.seen.is_none_or(|seen| read.completed() < seen.completed())
+                {
                     removed.seen = Some(read);
                 }
             }
@@ -227,6 +246,11 @@ impl<'a> Removed<'a> {
             Some(vec![first, seen, *remove])
         })
     }
+}
+
+/// The operations with this function that may have happened.
+fn possible<'a>(object: &Object<'a>, function: &str) -> impl Iterator<Item = Operation<'a>> {
+    object.operations.iter().copied().filter(move |one| one.function() == function && one.outcome() != Outcome::Fail)
 }
 
 /// Returns true if an add of the element may have happened before the read ended.

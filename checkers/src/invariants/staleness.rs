@@ -82,52 +82,70 @@ pub(super) fn judge(history: &History, options: &Options, mut findings: Findings
     for object in objects(history) {
         let from = all.reads.len();
         all = all.with(&object);
-        let mine = &all.reads[from..];
-        let most = |of: fn(&Measured<'_>) -> u64, bound: Option<u64>| {
-            let over = |read: &&Measured<'_>| bound.is_some_and(|bound| of(read) > bound);
-            mine.iter().rev().filter(over).max_by_key(|read| of(read))
-        };
-        let is_over = |read: &&Measured<'_>| {
-            options.max_versions.is_some_and(|most| read.versions > most)
-                || options.max_nanoseconds.is_some_and(|most| read.nanoseconds > Some(most))
-        };
-        findings.list("stale-read", &mut mine.iter().filter(is_over).map(|one| (one.read, one.describe(&object))));
-        let by_versions = most(|read| read.versions, options.max_versions);
-        let by_time = most(|read| read.nanoseconds.unwrap_or(0), options.max_nanoseconds);
-        if let (Some(worst), Some(bound)) = (by_versions, options.max_versions) {
-            report(&object, worst, bound, &mut findings);
-        }
-        // A read that exceeds both limits is reported only once.
-        let again = |read: &Measured<'_>| by_versions.is_some_and(|worst| worst.read.id() == read.read.id());
-        if let Some(worst) = by_time.filter(|worst| !again(worst)) {
-            report(&object, worst, 0, &mut findings);
-        }
+        judge_limits(&object, &all.reads[from..], options, &mut findings);
     }
-    // Without times, or with those of a logical clock, a read may be behind by any time.
-    let is_untimed = |read: &&Measured<'_>| read.versions > 0 && (read.nanoseconds.is_none() || history.has_ticks());
-    let untimed = all.reads.iter().filter(is_untimed).count();
-    if untimed > 0 && options.max_nanoseconds.is_some() {
-        findings.undecided = Some(format!(
-            "{untimed} of {} returned an old value, but the history does not tell for how long it had been old: \
-             expected times with a date, or in nanoseconds",
-            counted(all.reads.len(), "read")
-        ));
-    }
-    let has_bound = options.max_versions.or(options.max_nanoseconds).is_some();
-    if all.unwritten > 0 && (has_bound || all.reads.is_empty()) {
-        let reads = counted(all.unwritten, "read");
-        findings.undecided = Some(format!("{reads} returned a value that no write explains, so its age is unknown"));
+
+    if let Some(reason) = why_undecided(&all, history, options) {
+        findings.undecided = Some(reason);
     }
 
     let staleness = all.staleness();
-    let stale = staleness.versions.samples().iter().filter(|versions| **versions > 0).count();
-    findings.judged += staleness.versions.samples().len();
-    findings.count("reads", staleness.versions.samples().len());
-    findings.count("stale", stale);
+    let lags = staleness.versions.samples();
+    findings.judged += lags.len();
+    findings.count("reads", lags.len());
+    findings.count("stale", lags.iter().filter(|versions| **versions > 0).count());
     findings.count("unwritten", staleness.unwritten);
     findings.add_percentiles(["versions-p50", "versions-p90", "versions-p99", "versions-max"], &staleness.versions);
     findings.add_percentiles(["time-p50-ns", "time-p90-ns", "time-p99-ns", "time-max-ns"], &staleness.nanoseconds);
     findings
+}
+
+/// Reports the worst read of an object for each limit that is exceeded.
+fn judge_limits(object: &Object<'_>, reads: &[Measured<'_>], options: &Options, findings: &mut Findings) {
+    let stale = reads.iter().filter(|read| read.exceeds(options));
+    findings.list("stale-read", &mut stale.map(|one| (one.read, one.describe(object))));
+
+    let by_versions = worst_over(options.max_versions, reads, |read| read.versions);
+    if let (Some(worst), Some(limit)) = (by_versions, options.max_versions) {
+        report(object, worst, limit, findings);
+    }
+
+    // A read that exceeds both limits is reported only once.
+    if let Some(worst) = worst_over(options.max_nanoseconds, reads, |read| read.nanoseconds.unwrap_or(0))
+        && by_versions.is_none_or(|reported| reported.read.id() != worst.read.id())
+    {
+        report(object, worst, 0, findings);
+    }
+}
+
+/// Returns the first of the reads with the greatest lag, if that exceeds the limit.
+fn worst_over<'r, 'a>(
+    limit: Option<u64>,
+    reads: &'r [Measured<'a>],
+    lag: fn(&Measured<'_>) -> u64,
+) -> Option<&'r Measured<'a>> {
+    let limit = limit?;
+    reads.iter().rev().filter(|read| lag(read) > limit).max_by_key(|read| lag(read))
+}
+
+fn why_undecided(all: &Measures<'_>, history: &History, options: &Options) -> Option<String> {
+    let has_limit = options.max_versions.or(options.max_nanoseconds).is_some();
+    if all.unwritten > 0 && (has_limit || all.reads.is_empty()) {
+        let reads = counted(all.unwritten, "read");
+        return Some(format!("{reads} returned a value that no write explains, so its age is unknown"));
+    }
+
+    // Without times, or with those of a logical clock, a read may be behind by any time.
+    let stale = all.reads.iter().filter(|read| read.versions > 0);
+    let untimed = stale.filter(|read| read.nanoseconds.is_none() || history.has_ticks()).count();
+    if untimed == 0 || options.max_nanoseconds.is_none() {
+        return None;
+    }
+    Some(format!(
+        "{untimed} of {} returned an old value, but the history does not tell for how long it had been old: \
+         expected times with a date, or in nanoseconds",
+        counted(all.reads.len(), "read")
+    ))
 }
 
 #[derive(Default)]
@@ -157,6 +175,11 @@ impl Measured<'_> {
         let time = self.nanoseconds.map_or_else(String::new, |time| format!(" and {:.3} s", time as f64 / 1e9));
         let (process, value) = (read.client(), read.result());
         format!("process {process} read {value}{} {}, {versions}{time} behind", object.name(), read.began())
+    }
+
+    fn exceeds(&self, options: &Options) -> bool {
+        options.max_versions.is_some_and(|limit| self.versions > limit)
+            || options.max_nanoseconds.is_some_and(|limit| self.nanoseconds > Some(limit))
     }
 
     /// Returns true if a write is newer than the returned one and completed before the read began.

@@ -141,43 +141,64 @@ pub(super) fn reduce(
     context: &[OperationId],
     find: impl Fn(&[OperationId]) -> Option<Violation>,
 ) -> Decision {
-    let judge = |units: &[Vec<OperationId>]| {
-        let mut operations: Vec<OperationId> = units.iter().flatten().chain(context).copied().collect();
-        operations.sort_unstable();
-        operations.dedup();
-        (find(&operations), operations.len())
-    };
-    let Violation { mut units, mut name, mut sentence } = violation;
-    let mut trials = 0;
-    let mut chunk = units.len().div_ceil(2);
+    let mut chunk = violation.units.len().div_ceil(2);
+    let mut reduction = Reduction { violation, context, find: &find, looked_at: 0 };
+
     // Delta debugging (Zeller & Hildebrandt 2002): removes halves, quarters, and so on, down to single units, until
     // none can be removed.
-    while units.len() > 1 && trials < TRIALS {
-        let before = units.len();
+    while reduction.units() > 1 && reduction.looked_at < TRIALS {
+        let before = reduction.units();
+        reduction.remove_chunks(chunk);
+        if chunk == 1 && reduction.units() == before {
+            break;
+        }
+        chunk = (chunk / 2).min(reduction.units()).max(1);
+    }
+
+    let Violation { units, name, sentence } = reduction.violation;
+    Decision::Illegal { operations: sorted_set(units.iter().flatten()), name, sentence }
+}
+
+struct Reduction<'a> {
+    /// The last violation that was found.
+    violation: Violation,
+    context: &'a [OperationId],
+    find: &'a dyn Fn(&[OperationId]) -> Option<Violation>,
+    /// The number of operations that all attempts have read.
+    looked_at: usize,
+}
+
+impl Reduction<'_> {
+    fn units(&self) -> usize {
+        self.violation.units.len()
+    }
+
+    /// Removes each run of `chunk` units without which there is still a violation.
+    fn remove_chunks(&mut self, chunk: usize) {
         let mut from = 0;
-        while from < units.len() && trials < TRIALS {
+        while from < self.units() && self.looked_at < TRIALS {
+            let units = &self.violation.units;
             let to = (from + chunk).min(units.len());
-            let (found, looked_at) = judge(&[&units[..from], &units[to..]].concat());
-            trials += looked_at;
-            match found {
+            let rest = sorted_set(units[..from].iter().chain(&units[to..]).flatten().chain(self.context));
+            self.looked_at += rest.len();
+
+            match (self.find)(&rest) {
                 // The violation that was found may itself need fewer units.
                 Some(found) => {
-                    units = found.units;
-                    (name, sentence) = (found.name, found.sentence);
+                    self.violation = found;
                     from = 0;
                 }
                 None => from = to,
             }
         }
-        if chunk == 1 && units.len() == before {
-            break;
-        }
-        chunk = (chunk / 2).max(1).min(units.len().max(1));
     }
-    let mut operations = units.concat();
+}
+
+fn sorted_set<'a>(operations: impl Iterator<Item = &'a OperationId>) -> Vec<OperationId> {
+    let mut operations: Vec<OperationId> = operations.copied().collect();
     operations.sort_unstable();
     operations.dedup();
-    Decision::Illegal { operations, name, sentence }
+    operations
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@
 use shakedown_history::internal::store_words;
 
 use crate::History;
-use crate::history::{EventPosition, Operation, Value};
+use crate::history::{EventPosition, Operation, OperationId, Value};
 use crate::model::Etcd;
 use crate::verdict::{Anomaly, Budget};
 
@@ -58,39 +58,26 @@ fn explain(
     budget: &Budget,
 ) -> Anomaly {
     let wrong = *calls.iter().find(|call| call.closed == end).expect("a search ends at a completion");
-    let operation = history.operation(wrong.operation);
     let mut anomaly = Anomaly {
         name: "nonlinearizable",
         proof: vec![wrong.operation],
-        sentence: format!("{}, which no order of the other operations explains", did(operation)),
+        sentence: format!(
+            "{}, which no order of the other operations explains",
+            did(history.operation(wrong.operation))
+        ),
         impossible_by: Some(end),
         ..Anomaly::default()
     };
 
     let Some(changes) = running::changes_before(wrong, calls, automaton, budget) else { return anomaly };
+    let order = Order { initial: automaton.initial(), changes: &changes, wrong };
+    order.add_to(&mut anomaly, history, automaton);
 
-    // Each place is the number of changes that have happened.
-    let initial = automaton.initial();
-    let state_at = |place: usize| place.checked_sub(1).map_or(initial, |last| changes[last].1);
-    let mut recent = (0..=changes.len()).rev().take(LOOK_BACK);
-    let legal = recent.find(|place| automaton.step(state_at(*place), wrong.class).is_some());
-    let last_affecting = |place: usize| (0..place).rfind(|at| automaton.affects(changes[*at].0.class, wrong.class));
-    let index = |at: usize| history.operation(changes[at].0.operation).index();
-
-    let state = automaton.describe_for(state_at(changes.len()), wrong.class);
-    anomaly.why.push(format!("until #{} ends, the others have a legal order that leaves {state}", operation.index()));
-    let mut shown = Vec::from_iter(last_affecting(changes.len()).or(changes.len().checked_sub(1)));
-    if let Some(place) = legal.filter(|place| *place < changes.len()) {
-        let state = automaton.describe_for(state_at(place), wrong.class);
-        anomaly.why.push(format!("in that order, its answer last fits before #{}, with {state}", index(place)));
-        shown.extend(last_affecting(place).into_iter().chain([place]));
-    }
-
-    anomaly.sources = shown.into_iter().map(|at| changes[at].0.operation).collect();
     let mut running = running::during(wrong, calls, history, automaton);
     running.retain(|call| automaton.affects(call.class, wrong.class));
     running::add_misfits(&mut anomaly, running, &changes, history, automaton);
 
+    // An automaton at its limit refuses steps that may be legal, so these details may be false.
     if automaton.spent().is_some() {
         return Anomaly { why: Vec::new(), sources: Vec::new(), ..anomaly };
     }
@@ -98,6 +85,48 @@ fn explain(
     anomaly.sources.sort_unstable();
     anomaly.sources.dedup();
     anomaly
+}
+
+/// A legal order of all calls but the wrong one. A *place* in it is the number of changes that have happened.
+struct Order<'a> {
+    initial: State,
+    changes: &'a [(Call, State)],
+    wrong: Call,
+}
+
+impl Order<'_> {
+    /// Describes the state at the end of the order, and the last state in which the wrong call is legal.
+    fn add_to(&self, anomaly: &mut Anomaly, history: &History, automaton: &mut dyn Focused) {
+        let end = self.changes.len();
+        let mut recent = (0..=end).rev().take(LOOK_BACK);
+        let last_fit = recent.find(|&place| automaton.step(self.state_at(place), self.wrong.class).is_some());
+
+        let index = history.operation(self.wrong.operation).index();
+        let state = automaton.describe_for(self.state_at(end), self.wrong.class);
+        anomaly.why.push(format!("until #{index} ends, the others have a legal order that leaves {state}"));
+        let last_change = self.changes.last().map(|(change, _)| change.operation);
+        anomaly.sources.extend(self.last_affecting(end, automaton).or(last_change));
+
+        if let Some(place) = last_fit
+            && let Some((next, _)) = self.changes.get(place)
+        {
+            let index = history.operation(next.operation).index();
+            let state = automaton.describe_for(self.state_at(place), self.wrong.class);
+            anomaly.why.push(format!("in that order, its answer last fits before #{index}, with {state}"));
+            anomaly.sources.extend(self.last_affecting(place, automaton));
+            anomaly.sources.push(next.operation);
+        }
+    }
+
+    fn state_at(&self, place: usize) -> State {
+        self.changes[..place].last().map_or(self.initial, |(_, state)| *state)
+    }
+
+    /// The last change before a place that affects the wrong call.
+    fn last_affecting(&self, place: usize, automaton: &dyn Focused) -> Option<OperationId> {
+        let mut earlier = self.changes[..place].iter().map(|(change, _)| change);
+        earlier.rfind(|change| automaton.affects(change.class, self.wrong.class)).map(|change| change.operation)
+    }
 }
 
 /// The most characters of a value in a sentence. Reports shorten the values further, around their differences.

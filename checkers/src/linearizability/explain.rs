@@ -49,6 +49,18 @@ pub(super) struct Suspicion {
     pub certain: bool,
 }
 
+struct Proof {
+    operations: Vec<OperationId>,
+    /// True if none of the operations can be removed.
+    is_reduced: bool,
+}
+
+impl Proof {
+    fn new(calls: &[Call], bound: &[usize], is_reduced: bool) -> Proof {
+        Proof { operations: bound.iter().map(|&at| calls[at].operation).collect(), is_reduced }
+    }
+}
+
 impl Case<'_> {
     /// Explains why there is no legal order.
     pub(crate) fn explain(self, suspects: Suspects) -> Anomaly {
@@ -64,12 +76,12 @@ impl Case<'_> {
             Suspects::UpTo(event) => Some(*event),
             Suspects::These { .. } => None,
         };
-        let (mut proof, reduced) = self.proof(suspects);
+        let Proof { operations: mut proof, is_reduced } = self.proof(suspects);
         proof.sort_unstable();
         let sources = self.sources(&proof);
         let anomaly = sentence::describe(&self, proof, sources);
         let orders = orders::longest(&anomaly, all, self.automaton, self.budget);
-        let mut anomaly = Anomaly { orders, impossible_by, unreduced: !reduced, ..anomaly };
+        let mut anomaly = Anomaly { orders, impossible_by, unreduced: !is_reduced, ..anomaly };
         self.add_running(&mut anomaly, all);
         anomaly
     }
@@ -91,41 +103,49 @@ impl Case<'_> {
         }
     }
 
-    /// Returns the operations, and true if none of them can be removed.
-    fn proof(&mut self, suspects: Suspects) -> (Vec<OperationId>, bool) {
-        let mut trials = Trials::new(self.automaton, self.budget);
-        let end = match suspects {
+    fn proof(&mut self, suspects: Suspects) -> Proof {
+        match suspects {
             Suspects::These { suspicions, until } => {
-                let initial = [trials.automaton.initial()];
-                let mut certain = None;
-                for Suspicion { mut suspects, among, certain: is_certain } in suspicions {
-                    suspects.sort_unstable();
-                    let among = |call: &&Call| among.binary_search(&call.operation).is_ok();
-                    let calls: Vec<Call> = self.calls.iter().filter(among).copied().collect();
-                    let is_bound = |call: &Call| call.must && suspects.binary_search(&call.operation).is_ok();
-                    let bound: Vec<usize> = (0..calls.len()).filter(|&at| is_bound(&calls[at])).collect();
-                    if trials.no_order(&calls, &bound, &initial) {
-                        let bound = trials.reduce(&calls, bound, &initial);
-                        return (bound.into_iter().map(|at| calls[at].operation).collect(), !trials.gave_up);
-                    }
-                    certain = is_certain.then_some(suspects);
-                }
-                if let Some(certain) = certain {
-                    return (certain, false);
-                }
-                trials = Trials::new(self.automaton, self.budget);
-                until
+                self.confirm(suspicions).unwrap_or_else(|| self.proof_until(until))
             }
-            Suspects::UpTo(event) => event,
-        };
+            Suspects::UpTo(event) => self.proof_until(event),
+        }
+    }
+
+    /// Reduces the first suspicion that a trial confirms. If there is none, returns the last one if it is certain.
+    fn confirm(&mut self, suspicions: Vec<Suspicion>) -> Option<Proof> {
+        let mut trials = Trials::new(self.automaton, self.budget);
+        let initial = [trials.automaton.initial()];
+        let mut unconfirmed = None;
+
+        for Suspicion { mut suspects, among, certain } in suspicions {
+            suspects.sort_unstable();
+            let calls = self.calls.iter().filter(|call| among.binary_search(&call.operation).is_ok());
+            let calls: Vec<Call> = calls.copied().collect();
+            let is_bound = |call: &Call| call.must && suspects.binary_search(&call.operation).is_ok();
+            let bound: Vec<usize> = (0..calls.len()).filter(|&at| is_bound(&calls[at])).collect();
+
+            if trials.no_order(&calls, &bound, &initial) {
+                let bound = trials.reduce(&calls, bound, &initial);
+                return Some(Proof::new(&calls, &bound, !trials.gave_up));
+            }
+            unconfirmed = certain.then_some(Proof { operations: suspects, is_reduced: false });
+        }
+        unconfirmed
+    }
+
+    /// Finds a proof among all calls that are invoked before an event.
+    fn proof_until(&mut self, end: EventPosition) -> Proof {
+        let mut trials = Trials::new(self.automaton, self.budget);
         let calls = calls_until(self.calls, end);
+
         let bound = trials.minimal_window(&calls).unwrap_or_else(|| {
             let all = (0..calls.len()).filter(|&at| calls[at].must).collect();
             let initial = [trials.automaton.initial()];
             trials.reduce(&calls, all, &initial)
         });
         let bound = trials.drop_unneeded(&calls, bound);
-        (bound.into_iter().map(|at| calls[at].operation).collect(), !trials.gave_up && calls.len() <= WHOLE)
+        Proof::new(&calls, &bound, !trials.gave_up && calls.len() <= WHOLE)
     }
 
     /// For each value that the proof observes and does not write, returns the latest write that the observer could have
@@ -170,6 +190,14 @@ pub(super) fn calls_until(calls: &[Call], event: EventPosition) -> Vec<Call> {
         call.must = false;
     }
     prefix
+}
+
+struct Window {
+    calls: Vec<Call>,
+    /// The position of each call among all calls.
+    places: Vec<usize>,
+    /// The states that the calls before the window could have left.
+    from: Vec<State>,
 }
 
 /// Tests whether a few bound calls are enough for a proof, within a budget. Calls are identified by position.
@@ -261,7 +289,7 @@ impl<'a> Trials<'a> {
         loop {
             let mut bound = by_closing[by_closing.len() - latest.min(by_closing.len())..].to_vec();
             bound.sort_unstable();
-            let (window, places, from) = self.window(calls, &bound);
+            let Window { calls: window, places, from } = self.window(calls, &bound);
             let inside: Vec<usize> = (0..window.len()).filter(|&at| bound.binary_search(&places[at]).is_ok()).collect();
             if self.no_order(&window, &inside, &from) {
                 let fewest = self.reduce(&window, inside, &from);
@@ -274,30 +302,39 @@ impl<'a> Trials<'a> {
         }
     }
 
-    /// Returns the calls that are open when the first of the bound ones is invoked, or are invoked later; their
-    /// positions; and the states that all earlier calls could have left. Only registers provide those states; for other
-    /// objects, the window is the whole history.
-    fn window(&self, calls: &[Call], bound: &[usize]) -> (Vec<Call>, Vec<usize>, Vec<State>) {
-        let begin = bound.iter().map(|&at| calls[at].invoked).min().unwrap_or(0);
+    /// Returns the calls that are open when the first of the bound ones is invoked, or are invoked later.
+    fn window(&self, calls: &[Call], bound: &[usize]) -> Window {
+        // Only registers provide the states that earlier calls could have left, so other objects need all calls.
         let is_register = calls.first().is_some_and(|call| self.automaton.effect(call.class).is_some());
-        let inside = |call: &Call| !is_register || call.closed >= begin;
-        let places: Vec<usize> = (0..calls.len()).filter(|&at| inside(&calls[at])).collect();
-        let mut from: Vec<State> = vec![self.automaton.initial()];
-        if is_register {
-            let effect = |call: &Call| self.automaton.effect(call.class);
-            let needed: FxHashSet<State> =
-                places.iter().filter_map(|&at| effect(&calls[at]).and_then(Effect::needs)).collect();
-            let before = calls.iter().take_while(|call| call.invoked < begin).filter(|call| call.closed < begin);
-            // Values that no call in the window needs are equivalent: one represents them.
-            let mut alike = false;
-            let mut seen = FxHashSet::default();
-            let is_distinct = |value: &State| match needed.contains(value) {
-                true => seen.insert(*value),
-                false => !std::mem::replace(&mut alike, true),
-            };
-            from.extend(before.filter_map(|call| effect(call).and_then(Effect::writes)).filter(is_distinct));
+        if !is_register {
+            let from = vec![self.automaton.initial()];
+            return Window { calls: calls.to_vec(), places: (0..calls.len()).collect(), from };
         }
-        (places.iter().map(|&at| calls[at]).collect(), places, from)
+
+        let begin = bound.iter().map(|&at| calls[at].invoked).min().unwrap_or(0);
+        let places: Vec<usize> = (0..calls.len()).filter(|&at| calls[at].closed >= begin).collect();
+        let inside: Vec<Call> = places.iter().map(|&at| calls[at]).collect();
+        let before = calls.iter().take_while(|call| call.invoked < begin).filter(|call| call.closed < begin);
+        Window { from: self.values_left(before, &inside), calls: inside, places }
+    }
+
+    /// Returns the values that a register may hold after the calls before a window.
+    fn values_left<'c>(&self, before: impl Iterator<Item = &'c Call>, window: &[Call]) -> Vec<State> {
+        let needed: FxHashSet<State> =
+            window.iter().filter_map(|call| self.automaton.effect(call.class)?.needs()).collect();
+
+        let mut values = vec![self.automaton.initial()];
+        let mut seen = FxHashSet::default();
+        let mut has_unneeded = false;
+        for value in before.filter_map(|call| self.automaton.effect(call.class)?.writes()) {
+            // Values that no call in the window needs are equivalent: one represents them.
+            let is_new =
+                if needed.contains(&value) { seen.insert(value) } else { !std::mem::replace(&mut has_unneeded, true) };
+            if is_new {
+                values.push(value);
+            }
+        }
+        values
     }
 
     /// Delta debugging (Zeller & Hildebrandt 2002): removes halves, quarters, and so on, starting with the oldest.

@@ -28,7 +28,7 @@ use crate::model::{ModelMismatch, ModelName, VersionedRegister};
 
 use super::automaton::{Effect, State};
 use super::object::Object;
-use super::registers::{INITIAL, Registers};
+use super::registers::{INITIAL, Register, Registers};
 
 /// Returns for each row whether the operation can be dropped from a growing history. Dropping these operations never
 /// changes whether the history is linearizable, whatever is appended later. The history must be linearizable so far.
@@ -88,7 +88,9 @@ fn is_nothing(operation: &Operation<'_>) -> bool {
 
 fn settle(history: &History, registers: &Registers<'_>, object: &Object, keeps_nil: bool, settled: &mut [bool]) {
     let operations = || object.operations.iter().map(|&id| history.operation(id));
-    operations().filter(is_nothing).for_each(|operation| settled[operation.id().row()] = true);
+    for operation in operations().filter(is_nothing) {
+        settled[operation.id().row()] = true;
+    }
 
     // The accesses below would count a refused `cas` as a write.
     let refusal = history.id_of(&Value::Bool(false));
@@ -97,53 +99,75 @@ fn settle(history: &History, registers: &Registers<'_>, object: &Object, keeps_n
     }
 
     let register = registers.register(object);
+    let mut groups = Groups::new(register.values.len());
+    let Some(mut by_value) = extent_by_value(history, &register, &mut groups) else { return };
+    if keeps_nil && let Some(nil) = register.values.iter().position(|value| *value == ValueId::NIL.0) {
+        by_value[nil].stays = true;
+    }
+    let by_group = groups.merge(&by_value);
+
+    // Open operations that may require any value.
+    let needing = operations().filter(|operation| is_open(operation) && operation.function() != "write");
+    let cut = Cut::latest(&by_group, needing.map(Operation::invoked).min().unwrap_or(NEVER));
+
+    for access in &register.accesses {
+        let value = access.effect.needs().or(access.effect.writes()).unwrap_or(INITIAL);
+        let Extent { first_end, last_begin, stays } = by_value[value as usize];
+        // Only the read that ended first and the one that began last determine the zone of a value.
+        let is_inner_read = matches!(access.effect, Effect::Read(_))
+            && access.completed != first_end
+            && access.invoked != last_begin
+            && !stays;
+        settled[access.operation.row()] |= is_inner_read || cut.settles(groups.of_value(value) as usize, &by_group);
+    }
+}
+
+/// Also joins the groups of the two values of each `cas`. Returns `None` if a value was written twice.
+fn extent_by_value(history: &History, register: &Register<'_>, groups: &mut Groups) -> Option<Vec<Extent>> {
     let mut is_written = vec![false; register.values.len()];
     is_written[INITIAL as usize] = true;
-    let mut values = vec![NOTHING; register.values.len()];
-    values[INITIAL as usize].first_end = 0;
-    let mut groups = Groups::new(register.values.len());
+    let mut extents = vec![NOTHING; register.values.len()];
+    extents[INITIAL as usize].first_end = 0;
+
     for access in &register.accesses {
         if let Some(value) = access.effect.writes()
             && std::mem::replace(&mut is_written[value as usize], true)
         {
-            return;
+            return None;
         }
+
         let stays = is_open(&history.operation(access.operation));
+        let extent = Extent { first_end: access.completed, last_begin: access.invoked, stays };
         for value in [access.effect.needs(), access.effect.writes()].into_iter().flatten() {
-            let extent = Extent { first_end: access.completed, last_begin: access.invoked, stays };
-            values[value as usize] = values[value as usize].with(extent);
+            extents[value as usize] = extents[value as usize].with(extent);
         }
         if let Effect::Cas(expected, new) = access.effect {
             groups.join(expected, new);
         }
     }
-    if keeps_nil && let Some(nil) = register.values.iter().position(|value| *value == ValueId::NIL.0) {
-        values[nil].stays = true;
+    Some(extents)
+}
+
+/// An instant, and the group that spans it.
+#[derive(Default)]
+struct Cut {
+    instant: EventPosition,
+    group: Option<usize>,
+}
+
+impl Cut {
+    /// The latest instant that a group spans, but none after `limit`.
+    fn latest(by_group: &[Extent], limit: EventPosition) -> Cut {
+        let spanned = by_group.iter().enumerate().filter_map(|(group, extent)| {
+            let instant = extent.last_begin.min(limit);
+            (extent.first_end < instant).then_some(Cut { instant, group: Some(group) })
+        });
+        spanned.max_by_key(|cut| cut.instant).unwrap_or_default()
     }
-    let mut extents = vec![NOTHING; values.len()];
-    for (value, extent) in values.iter().enumerate() {
-        let group = groups.of_value(value as State) as usize;
-        extents[group] = extents[group].with(*extent);
-    }
-    // Open operations that may require any value.
-    let needing = operations().filter(|operation| is_open(operation) && operation.function() != "write");
-    let undecided = needing.map(Operation::invoked).min().unwrap_or(NEVER);
-    let spans = |extent: &Extent| extent.first_end < extent.last_begin.min(undecided);
-    let spanning = (0..extents.len()).filter(|&group| spans(&extents[group]));
-    let latest = spanning.max_by_key(|&group| extents[group].last_begin.min(undecided));
-    let instant = latest.map_or(0, |group| extents[group].last_begin.min(undecided));
-    let is_before = |group: usize| {
-        let Extent { first_end, last_begin, stays } = extents[group];
-        Some(group) != latest && !stays && first_end < instant && last_begin < instant
-    };
-    for access in &register.accesses {
-        let value = access.effect.needs().or(access.effect.writes()).unwrap_or(INITIAL);
-        let Extent { first_end, last_begin, .. } = values[value as usize];
-        let is_between = matches!(access.effect, Effect::Read(_))
-            && access.completed != first_end
-            && access.invoked != last_begin
-            && !values[value as usize].stays;
-        settled[access.operation.row()] |= is_between || is_before(groups.of_value(value) as usize);
+
+    fn settles(&self, group: usize, by_group: &[Extent]) -> bool {
+        let Extent { first_end, last_begin, stays } = by_group[group];
+        Some(group) != self.group && !stays && first_end < self.instant && last_begin < self.instant
     }
 }
 
@@ -161,6 +185,16 @@ impl Groups {
             value = self.0[value as usize];
         }
         value
+    }
+
+    /// Returns the extent of each group, at the index of the value that represents it.
+    fn merge(&mut self, by_value: &[Extent]) -> Vec<Extent> {
+        let mut by_group = vec![NOTHING; by_value.len()];
+        for (value, extent) in by_value.iter().enumerate() {
+            let group = self.of_value(value as State) as usize;
+            by_group[group] = by_group[group].with(*extent);
+        }
+        by_group
     }
 
     fn join(&mut self, one: State, other: State) {

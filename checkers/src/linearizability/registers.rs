@@ -18,6 +18,7 @@ pub(super) const INITIAL: State = 0;
 pub(super) struct Registers<'a> {
     history: &'a History,
     read: Option<ValueId>,
+    write: Option<ValueId>,
     cas: Option<ValueId>,
     acquire: Option<ValueId>,
     release: Option<ValueId>,
@@ -43,48 +44,64 @@ impl<'a> Registers<'a> {
         model: ModelName,
         initial: Option<&Value>,
     ) -> Result<Registers<'a>, ModelMismatch> {
-        let function = |name| Some(name).filter(|name| model.functions().contains(name));
-        let function = |name| history.id_of(&Value::text(function(name)?));
+        let mut registers = Registers::new(history, model, initial);
+
+        let mut writes_nil = false;
+        for operation in history.operations() {
+            let written = registers.classify(operation, model)?;
+            writes_nil |= written == Some(ValueId::NIL.0) && operation.outcome() != Outcome::Fail;
+        }
+
+        // If no register can hold nil, a read of nil has lost its value.
+        registers.unrecorded = registers.initial != ValueId::NIL.0 && !writes_nil;
+        Ok(registers)
+    }
+
+    fn new(history: &'a History, model: ModelName, initial: Option<&Value>) -> Registers<'a> {
         let mut registers = Registers {
             history,
-            read: function("read"),
-            cas: function("cas"),
-            acquire: function("acquire"),
-            release: function("release"),
+            read: function_id(history, model, "read"),
+            write: function_id(history, model, "write"),
+            cas: function_id(history, model, "cas"),
+            acquire: function_id(history, model, "acquire"),
+            release: function_id(history, model, "release"),
             initial: 0,
             held: 0,
             unrecorded: false,
             pairs: FxHashMap::default(),
             more: IndexSet::default(),
         };
-        let write = function("write");
+
         registers.initial = initial.map_or(ValueId::NIL.0, |value| registers.number_of(value));
         if model == ModelName::Mutex {
             registers.initial = registers.number_of(&Value::text("free"));
             registers.held = registers.number_of(&Value::text("held"));
         }
-        let mut writes_nil = false;
-        for operation in history.operations() {
-            let function = Some(operation.function_id());
-            if function == registers.read {
-            } else if [registers.acquire, registers.release].contains(&function) {
-                if operation.argument_id() != ValueId::NIL {
-                    let problem =
-                        format!("found the argument {}: expected none (`key` names the lock)", operation.argument());
-                    return Err(does_not_fit(operation, model, problem));
-                }
-            } else if function == write {
-                writes_nil |= operation.argument_id() == ValueId::NIL && operation.outcome() != Outcome::Fail;
-            } else if function == registers.cas {
-                let (_, new) = registers.pair(operation)?;
-                writes_nil |= new == ValueId::NIL.0 && operation.outcome() != Outcome::Fail;
-            } else {
-                let problem = format!("expected one of {}", model.functions().join(", "));
-                return Err(does_not_fit(operation, model, problem));
-            }
+        registers
+    }
+
+    /// Checks that an operation belongs to the model. Returns the new value of a `write` or a `cas`.
+    #[inline]
+    fn classify(&mut self, operation: Operation<'a>, model: ModelName) -> Result<Option<u32>, ModelMismatch> {
+        let function = Some(operation.function_id());
+        if function == self.read {
+            return Ok(None);
         }
-        registers.unrecorded = registers.initial != ValueId::NIL.0 && !writes_nil;
-        Ok(registers)
+        if function == self.write {
+            return Ok(Some(operation.argument_id().0));
+        }
+        if function == self.cas {
+            return self.pair(operation).map(|(_, new)| Some(new));
+        }
+
+        let problem = if function != self.acquire && function != self.release {
+            format!("expected one of {}", model.functions().join(", "))
+        } else if operation.argument_id() != ValueId::NIL {
+            format!("found the argument {}: expected none (`key` names the lock)", operation.argument())
+        } else {
+            return Ok(None);
+        };
+        Err(does_not_fit(operation, model, problem))
     }
 
     fn pair(&mut self, operation: Operation<'a>) -> Result<(u32, u32), ModelMismatch> {
@@ -213,6 +230,11 @@ impl Row {
         };
         ids.iter().map(|&id| row(history.operation(id))).collect()
     }
+}
+
+/// Returns `None` if the model or the history lacks the function.
+fn function_id(history: &History, model: ModelName, name: &str) -> Option<ValueId> {
+    if model.functions().contains(&name) { history.id_of(&Value::text(name)) } else { None }
 }
 
 fn does_not_fit(operation: Operation<'_>, model: ModelName, problem: String) -> ModelMismatch {

@@ -30,8 +30,10 @@ mod prefixes;
 mod proof;
 mod words;
 
+use rustc_hash::FxHashMap;
+
 use crate::History;
-use crate::history::{EventPosition, NEVER, OperationId, Outcome, Value, ValueId};
+use crate::history::{EventPosition, NEVER, Operation, OperationId, Outcome, Value, ValueId};
 use crate::model::{ModelMismatch, StringKv};
 use crate::verdict::{Budget, Verdict};
 
@@ -118,10 +120,10 @@ struct GrowingString<'a> {
 
 impl<'a> GrowingString<'a> {
     fn new(history: &'a History, object: &Object) -> GrowingString<'a> {
-        let mut string =
-            GrowingString { history, key: object.key, changes: Vec::new(), gets: Vec::new(), shown: Vec::new() };
-        let mut places: rustc_hash::FxHashMap<&'a str, u32> = rustc_hash::FxHashMap::default();
-        let mut known: rustc_hash::FxHashMap<ValueId, u32> = rustc_hash::FxHashMap::default();
+        let mut changes = Vec::new();
+        let mut gets = Vec::new();
+        let mut shown = Shown::default();
+
         for &id in &object.operations {
             let operation = history.operation(id);
             let must = match operation.outcome() {
@@ -129,27 +131,23 @@ impl<'a> GrowingString<'a> {
                 Outcome::Info => false,
                 Outcome::Fail => continue,
             };
-            let completed = if must { operation.completed() } else { NEVER };
             let invoked = operation.invoked();
-            if operation.function() == "get" {
-                if must {
-                    let shown = *known.entry(operation.result_id()).or_insert_with(|| {
-                        *places.entry(text_of(operation.result())).or_insert_with(|| {
-                            string.shown.push(text_of(operation.result()));
-                            string.shown.len() as u32 - 1
-                        })
-                    });
-                    string.gets.push(Get { operation: id, shown, invoked, completed });
+            let completed = if must { operation.completed() } else { NEVER };
+
+            let function = operation.function();
+            if function != "get" {
+                let text = text_of(operation.argument());
+                let is_put = function == "put";
+                // Appending the empty string has no effect.
+                if is_put || !text.is_empty() {
+                    changes.push(Change { operation: id, text, is_put, invoked, completed, must });
                 }
-                continue;
-            }
-            let (text, is_put) = (text_of(operation.argument()), operation.function() == "put");
-            // Appending the empty string has no effect.
-            if is_put || !text.is_empty() {
-                string.changes.push(Change { operation: id, text, is_put, invoked, completed, must });
+            } else if must {
+                gets.push(Get { operation: id, shown: shown.index(operation), invoked, completed });
             }
         }
-        string
+
+        GrowingString { history, key: object.key, changes, gets, shown: shown.texts }
     }
 
     /// Searches for a legal order.
@@ -172,6 +170,27 @@ impl<'a> GrowingString<'a> {
             }
             Found::GaveUp { deepest, spent } => Finding::Undecided { deepest, spent },
         }
+    }
+}
+
+/// Numbers the distinct strings that gets returned.
+#[derive(Default)]
+struct Shown<'a> {
+    texts: Vec<&'a str>,
+    /// Nil and empty text are different results with the same string.
+    index_by_text: FxHashMap<&'a str, u32>,
+    /// Avoids hashing a long string for each get.
+    index_by_result: FxHashMap<ValueId, u32>,
+}
+
+impl<'a> Shown<'a> {
+    fn index(&mut self, get: Operation<'a>) -> u32 {
+        *self.index_by_result.entry(get.result_id()).or_insert_with(|| {
+            *self.index_by_text.entry(text_of(get.result())).or_insert_with_key(|text| {
+                self.texts.push(text);
+                self.texts.len() as u32 - 1
+            })
+        })
     }
 }
 

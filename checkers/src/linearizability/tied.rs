@@ -117,6 +117,12 @@ struct Frame {
     tried: usize,
 }
 
+impl Frame {
+    fn delay(&self, id: CallId) -> u64 {
+        if self.seed == 0 { 0 } else { mix(self.seed ^ u64::from(id)) % (8 << (self.seed >> 62)) }
+    }
+}
+
 struct Pass {
     must: bool,
     /// False to follow only the orders that are already known for each object.
@@ -287,24 +293,28 @@ impl<'a> Search<'a> {
     /// Takes the next choice of a frame. Returns false if none is left.
     fn choose(&mut self, scope: usize, frame: &mut Frame) -> Result<bool, OverBudget> {
         self.undo_to(scope, frame.depth);
-        while let Some(pass) = PASSES.get(frame.pass) {
-            if pass.may_search || scope == self.machines.len() {
-                let prefix = &self.scopes[scope].prefix;
-                let mut choices: Vec<CallId> = prefix.enabled(pass.must).collect();
-                let delay = |id: CallId| {
-                    if frame.seed == 0 { 0 } else { mix(frame.seed ^ u64::from(id)) % (8 << (frame.seed >> 62)) }
-                };
-                choices.sort_unstable_by_key(|id| u64::from(prefix.call(*id).closed) + delay(*id));
 
-                for &id in &choices[frame.tried..] {
-                    frame.tried += 1;
-                    if self.try_call(scope, id, pass)? {
-                        return Ok(true);
-                    }
-                }
+        let is_joint = scope == self.machines.len();
+        while let Some(pass) = PASSES.get(frame.pass) {
+            if (pass.may_search || is_joint) && self.choose_in_pass(scope, frame, pass)? {
+                return Ok(true);
             }
             frame.pass += 1;
             frame.tried = 0;
+        }
+        Ok(false)
+    }
+
+    fn choose_in_pass(&mut self, scope: usize, frame: &mut Frame, pass: &Pass) -> Result<bool, OverBudget> {
+        let prefix = &self.scopes[scope].prefix;
+        let mut choices: Vec<CallId> = prefix.enabled(pass.must).collect();
+        choices.sort_unstable_by_key(|&id| u64::from(prefix.call(id).closed) + frame.delay(id));
+
+        for &id in &choices[frame.tried..] {
+            frame.tried += 1;
+            if self.try_call(scope, id, pass)? {
+                return Ok(true);
+            }
         }
         Ok(false)
     }

@@ -113,6 +113,30 @@ struct Use {
     last_read: u32,
 }
 
+impl Use {
+    fn add_read(&mut self, at: u32, accesses: &[Access]) {
+        if self.first_read == NOBODY || accesses[at as usize].completed < accesses[self.first_read as usize].completed {
+            self.first_read = at;
+        }
+        self.last_read = at;
+    }
+}
+
+/// Returns the use of each value, with only its writers filled in.
+fn writers_by_value(accesses: &[Access], states: usize) -> Vec<Use> {
+    let unused = Use { writer: NOBODY, writers: 0, replaced_by: NOBODY, first_read: NOBODY, last_read: NOBODY };
+    let mut uses = vec![unused; states];
+    uses[INITIAL as usize].writers = 1;
+
+    for (at, access) in accesses.iter().enumerate() {
+        let Some(value) = access.effect.writes() else { continue };
+        let written = &mut uses[value as usize];
+        written.writer = at as u32;
+        written.writers += 1;
+    }
+    uses
+}
+
 struct Values<'a> {
     accesses: &'a [Access],
     uses: Vec<Use>,
@@ -123,38 +147,27 @@ struct Values<'a> {
 
 impl<'a> Values<'a> {
     fn new(accesses: &'a [Access], states: usize) -> Values<'a> {
-        let unused = Use { writer: NOBODY, writers: 0, replaced_by: NOBODY, first_read: NOBODY, last_read: NOBODY };
-        let mut uses = vec![unused; states];
-        uses[INITIAL as usize].writers = 1;
-        for (at, access) in accesses.iter().enumerate() {
-            if let Some(value) = access.effect.writes() {
-                let written = &mut uses[value as usize];
-                written.writer = at as u32;
-                written.writers += 1;
-            }
-        }
-        let certain = certain(accesses, &uses);
-        let mut again = Vec::new();
+        // The writers come first, because they show which `cas` of unknown outcome has certainly happened.
+        let mut uses = writers_by_value(accesses, states);
+        let is_certain = certain(accesses, &uses);
+
+        let mut replaced_twice = None;
         for (at, access) in accesses.iter().enumerate() {
             match access.effect {
-                Effect::Write(_) => {}
-                Effect::Read(value) => {
-                    let read = &mut uses[value as usize];
-                    if read.first_read == NOBODY || access.completed < accesses[read.first_read as usize].completed {
-                        read.first_read = at as u32;
+                Effect::Read(value) => uses[value as usize].add_read(at as u32, accesses),
+                Effect::Cas(expected, _) if is_certain(at) => {
+                    let replaced = &mut uses[expected as usize];
+                    if replaced.replaced_by == NOBODY {
+                        replaced.replaced_by = at as u32;
+                    } else if replaced.writers <= 1 {
+                        replaced_twice.get_or_insert((replaced.replaced_by, at as u32));
                     }
-                    read.last_read = at as u32;
                 }
-                Effect::Cas(expected, _) if certain(at) => match &mut uses[expected as usize].replaced_by {
-                    first if *first == NOBODY => *first = at as u32,
-                    first => again.push((expected, *first, at as u32)),
-                },
-                Effect::Cas(..) => {}
+                Effect::Write(_) | Effect::Cas(..) => {}
             }
         }
+
         let repeated = uses.iter().any(|value| value.writers > 1);
-        let once = |&&(value, ..): &&(State, u32, u32)| uses[value as usize].writers <= 1;
-        let replaced_twice = again.iter().find(once).map(|&(_, first, second)| (first, second));
         Values { accesses, uses, replaced_twice, repeated }
     }
 

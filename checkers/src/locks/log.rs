@@ -131,36 +131,57 @@ fn writes_under_lock(log: &[LockEntry], marks: &[Mark]) -> Option<Breach> {
         _ => None,
     });
     let acquisitions: BTreeSet<(&str, u64)> = acquisitions.collect();
-    // The process that got the lock last, and the latest acquisition or loss of each.
-    let (mut newest, mut latest) = (None::<(&str, usize)>, BTreeMap::<&str, usize>::new());
+
+    let mut holds = Holds { log, marks, newest: None, latest: BTreeMap::new() };
     for (index, entry) in log.iter().enumerate() {
         match (&entry.event, marks[index]) {
             (LockEvent::Acquired { holder, .. }, _) => {
-                newest = Some((&**holder, index)).inspect(|_| _ = latest.insert(holder, index))
+                holds.newest = Some((holder, index));
+                holds.latest.insert(holder, index);
             }
-            (LockEvent::Lost { holder }, mark) if !matches!(mark, Mark::LastRenewal | Mark::UsualLength) => {
-                _ = latest.insert(holder, index)
-            }
+            // The real end of such a lease is unknown.
+            (LockEvent::Lost { .. }, Mark::LastRenewal | Mark::UsualLength) => {}
+            (LockEvent::Lost { holder }, _) => _ = holds.latest.insert(holder, index),
             (LockEvent::Began { holder, .. }, Mark::Write) if !acquisitions.contains(&(&**holder, entry.at)) => {
-                let Some((other, since)) = newest else { continue };
-                let (before, reason) = match latest.get(&**holder).map(|own| (*own, &log[*own].event)) {
-                    _ if other != &**holder => (since, format!("after {other} had got the lock")),
-                    Some((own, LockEvent::Lost { .. })) => (own, "after its hold had ended".to_owned()),
-                    Some((own, _)) if marks[own] == Mark::Shared => (own, "into a hold that is shared".to_owned()),
-                    _ => continue,
-                };
-                if entry.at > log[before].at {
-                    let sentence = format!(
-                        "{holder} wrote without a token {} ms {reason}",
-                        (entry.at - log[before].at) / 1_000_000
-                    );
-                    return Some(Breach { rule: "write-outside-hold", entries: vec![before, index], sentence });
+                if let Some(breach) = holds.judge_write(holder, index) {
+                    return Some(breach);
                 }
             }
             _ => {}
         }
     }
     None
+}
+
+/// The holds of a lock up to some entry of its log.
+struct Holds<'a> {
+    log: &'a [LockEntry],
+    marks: &'a [Mark],
+    /// The process that got the lock last, and the index of that entry.
+    newest: Option<(&'a str, usize)>,
+    /// The index of the latest acquisition or loss of each process.
+    latest: BTreeMap<&'a str, usize>,
+}
+
+impl Holds<'_> {
+    fn judge_write(&self, writer: &str, index: usize) -> Option<Breach> {
+        let (holder, since) = self.newest?;
+        let (before, reason) = match self.latest.get(writer).copied() {
+            _ if holder != writer => (since, format!("after {holder} had got the lock")),
+            Some(own) if matches!(self.log[own].event, LockEvent::Lost { .. }) => {
+                (own, "after its hold had ended".to_owned())
+            }
+            Some(own) if self.marks[own] == Mark::Shared => (own, "into a hold that is shared".to_owned()),
+            _ => return None,
+        };
+
+        let late = self.log[index].at.saturating_sub(self.log[before].at);
+        if late == 0 {
+            return None;
+        }
+        let sentence = format!("{writer} wrote without a token {} ms {reason}", late / 1_000_000);
+        Some(Breach { rule: "write-outside-hold", entries: vec![before, index], sentence })
+    }
 }
 
 impl LockLog {
@@ -220,62 +241,80 @@ impl LockLog {
     /// If the log lacks what the rule is about.
     pub fn judge(&self, rule: Rule) -> Result<Judgement, &'static str> {
         let judge = JUDGES.iter().find(|judge| judge.rule == rule).ok_or("it is not a rule for locks")?;
-        let Judge { decide, reads, nouns, missing, .. } = judge;
         // The entries are public, so there may be more of them than marks.
-        let marks: Vec<Mark> =
-            self.marks.iter().copied().chain(std::iter::repeat(Mark::Plain)).take(self.entries.len()).collect();
-        let count = self.entries.iter().zip(&marks).filter(|(entry, mark)| reads(&entry.event, **mark)).count();
+        let mut marks = self.marks.clone();
+        marks.resize(self.entries.len(), Mark::Plain);
+
+        let count = self.entries.iter().zip(&marks).filter(|(entry, mark)| (judge.reads)(&entry.event, **mark)).count();
         if count == 0 {
-            return Err(*missing);
+            return Err(judge.missing);
         }
         if rule == TOKENS_GROW && self.lacks_tokens {
             return Err("not every lease has a `token`");
         }
-        let has_leases = self.entries.iter().any(|entry| matches!(entry.event, LockEvent::Acquired { .. }));
-        if rule == ONE_SIDE_LIVES && !has_leases {
+        if rule == ONE_SIDE_LIVES && !has_lease(&self.entries) {
             return Err("the log has no lease, and so does not show who held the lock");
         }
-        let writes_beside = |range: &Range<usize>, is_wanted: fn(&LockEvent) -> bool| {
-            marks[range.clone()]
-                .contains(&Mark::Write)
-                .then(|| self.entries[range.clone()].iter().any(|entry| is_wanted(&entry.event)))
-        };
-        let is_unguarded =
-            |range| writes_beside(range, |event| matches!(event, LockEvent::Acquired { .. })) == Some(false);
-        let is_half_fenced =
-            |range| writes_beside(range, |event| matches!(event, LockEvent::Accepted { .. })) == Some(true);
-        let anomalies: Vec<Anomaly> = (self.locks.iter())
-            .filter_map(|(name, range)| {
-                let Breach { rule, entries, sentence } = decide(&self.entries[range.clone()], &marks[range.clone()])?;
-                let proof = entries.into_iter().map(|entry| OperationId((range.start + entry) as u32)).collect();
-                Some(Anomaly { name: rule, proof, sentence: named(name.as_ref(), sentence), ..Anomaly::default() })
-            })
-            .collect();
-        let doubt = |anomaly: &Anomaly| match marks[anomaly.proof.last()?.row()] {
-            _ if anomaly.proof.iter().any(|id| marks[id.row()] == Mark::Revived) => {
-                Some("if a renewal after the end of a lease took effect")
-            }
-            _ if rule != ONE_HOLDER => None,
-            Mark::MaybeReentrant => Some("if the lock is reentrant, and the log does not list one lease twice"),
-            Mark::UsualLength => Some("if a lease without an end lasts as long as the others"),
-            _ => None,
-        };
-        let (doubtful, anomalies): (Vec<Anomaly>, Vec<Anomaly>) =
-            anomalies.into_iter().partition(|anomaly| doubt(anomaly).is_some());
-        let Some(first) = anomalies.first() else {
-            if let Some((anomaly, doubt)) = doubtful.first().and_then(|anomaly| Some((anomaly, doubt(anomaly)?))) {
-                return Ok(Judgement::unknown(format!("{}, {doubt}", anomaly.sentence)));
-            }
-            if rule == FENCED && self.locks.iter().any(|(_, range)| is_half_fenced(range)) {
-                return Ok(Judgement::unknown("some writes of a resource have a `token` and others do not"));
-            }
-            if rule == WRITES_UNDER_LOCK && self.locks.iter().any(|(_, range)| is_unguarded(range)) {
-                return Ok(Judgement::unknown("a write has no `token`, and no lease shows who held its lock"));
-            }
-            return Ok(Judgement::valid(format!("{count} {}", nouns[usize::from(count > 1)])));
-        };
-        let sentence = first.sentence.clone();
-        Ok(Judgement { verdict: Verdict::Invalid(anomalies), sentence, figures: Vec::new() })
+
+        let (certain, doubtful): (Vec<Anomaly>, _) =
+            self.anomalies(judge, &marks).partition(|anomaly| assumption(anomaly, rule, &marks).is_none());
+        if let Some(first) = certain.first() {
+            let sentence = first.sentence.clone();
+            return Ok(Judgement { verdict: Verdict::Invalid(certain), sentence, figures: Vec::new() });
+        }
+        if let Some(first) = doubtful.first()
+            && let Some(assumption) = assumption(first, rule, &marks)
+        {
+            return Ok(Judgement::unknown(format!("{}, {assumption}", first.sentence)));
+        }
+
+        if rule == FENCED && self.locks_with_plain_writes(&marks).any(has_access) {
+            return Ok(Judgement::unknown("some writes of a resource have a `token` and others do not"));
+        }
+        if rule == WRITES_UNDER_LOCK && !self.locks_with_plain_writes(&marks).all(has_lease) {
+            return Ok(Judgement::unknown("a write has no `token`, and no lease shows who held its lock"));
+        }
+        Ok(Judgement::valid(format!("{count} {}", judge.nouns[usize::from(count > 1)])))
+    }
+
+    /// The first violation of each lock.
+    fn anomalies(&self, judge: &Judge, marks: &[Mark]) -> impl Iterator<Item = Anomaly> {
+        self.locks.iter().filter_map(|(name, range)| {
+            let breach = (judge.decide)(&self.entries[range.clone()], &marks[range.clone()])?;
+            let proof = breach.entries.into_iter().map(|entry| OperationId((range.start + entry) as u32)).collect();
+            let sentence = named(name.as_ref(), breach.sentence);
+            Some(Anomaly { name: breach.rule, proof, sentence, ..Anomaly::default() })
+        })
+    }
+
+    /// The entries of each lock that has a write without a token.
+    fn locks_with_plain_writes(&self, marks: &[Mark]) -> impl Iterator<Item = &[LockEntry]> {
+        let ranges = self.locks.iter().map(|(_, range)| range.clone());
+        ranges.filter(|range| marks[range.clone()].contains(&Mark::Write)).map(|range| &self.entries[range])
+    }
+}
+
+fn has_lease(entries: &[LockEntry]) -> bool {
+    entries.iter().any(|entry| matches!(entry.event, LockEvent::Acquired { .. }))
+}
+
+fn has_access(entries: &[LockEntry]) -> bool {
+    entries.iter().any(|entry| matches!(entry.event, LockEvent::Accepted { .. }))
+}
+
+/// The condition under which an anomaly is real, if the log leaves that open.
+fn assumption(anomaly: &Anomaly, rule: Rule, marks: &[Mark]) -> Option<&'static str> {
+    if anomaly.proof.iter().any(|id| marks[id.row()] == Mark::Revived) {
+        return Some("if a renewal after the end of a lease took effect");
+    }
+    if rule != ONE_HOLDER {
+        return None;
+    }
+
+    match marks[anomaly.proof.last()?.row()] {
+        Mark::MaybeReentrant => Some("if the lock is reentrant, and the log does not list one lease twice"),
+        Mark::UsualLength => Some("if a lease without an end lasts as long as the others"),
+        _ => None,
     }
 }
 

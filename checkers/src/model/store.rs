@@ -102,35 +102,13 @@ impl Store {
 
     /// For each request, what an answer may have noticed of it.
     pub(crate) fn traces(&self) -> Vec<Trace> {
-        let mut values = FxHashSet::default();
-        let mut probed_keys = FxHashSet::default();
-        for request in &self.requests {
-            for (key, seen) in request.observations() {
-                values.extend(seen.value.as_ref().map(|value| (key, value)));
-                let is_vague = seen.value.is_none() && seen.exists != Some(false) && *seen != Seen::default();
-                probed_keys.extend((is_vague || request.applied == Some(false)).then_some(key));
-            }
-            probed_keys.extend(request.accesses().filter(|one| one.change.is_relative()).map(|one| &one.key));
+        if self.rules.revisions.are_consecutive() {
+            return vec![Trace::Direct; self.requests.len()];
         }
 
-        let of_access = |access: &Access| match &access.change {
-            Change::None => Trace::None,
-            Change::Put(value) if !values.contains(&(&access.key, value)) => {
-                if probed_keys.contains(&access.key) {
-                    Trace::Indirect
-                } else {
-                    Trace::None
-                }
-            }
-            _ => Trace::Direct,
-        };
-        let of_request = |request: &Request| {
-            if self.rules.revisions.are_consecutive() {
-                return Trace::Direct;
-            }
-            request.accesses().map(of_access).max().unwrap_or(Trace::None)
-        };
-        self.requests.iter().map(of_request).collect()
+        let observed = Observed::new(&self.requests);
+        let strongest = |request: &Request| request.accesses().map(|access| observed.trace(access)).max();
+        self.requests.iter().map(|request| strongest(request).unwrap_or(Trace::None)).collect()
     }
 }
 
@@ -141,6 +119,44 @@ pub(crate) enum Trace {
     /// Nothing shows its value, but it may be the reason why a condition failed or a key existed.
     Indirect,
     Direct,
+}
+
+/// What the conditions and answers of all requests show.
+#[derive(Default)]
+struct Observed<'a> {
+    /// Pairs of a key and its value.
+    values: FxHashSet<(&'a Word, &'a Word)>,
+    /// The keys whose content mattered to a request that does not show the value.
+    probed_keys: FxHashSet<&'a Word>,
+}
+
+impl<'a> Observed<'a> {
+    fn new(requests: &'a [Request]) -> Observed<'a> {
+        let mut observed = Observed::default();
+        for request in requests {
+            for (key, seen) in request.observations() {
+                observed.values.extend(seen.value.as_ref().map(|value| (key, value)));
+
+                let is_vague = seen.value.is_none() && seen.exists != Some(false) && *seen != Seen::default();
+                if is_vague || request.applied == Some(false) {
+                    observed.probed_keys.insert(key);
+                }
+            }
+
+            let relative = request.accesses().filter(|access| access.change.is_relative());
+            observed.probed_keys.extend(relative.map(|access| &access.key));
+        }
+        observed
+    }
+
+    fn trace(&self, access: &Access) -> Trace {
+        match &access.change {
+            Change::Put(value) if self.values.contains(&(&access.key, value)) => Trace::Direct,
+            Change::Put(_) if self.probed_keys.contains(&access.key) => Trace::Indirect,
+            Change::Put(_) | Change::None => Trace::None,
+            Change::Delete | Change::Add(_) | Change::Append(_) => Trace::Direct,
+        }
+    }
 }
 
 pub(crate) fn requests_of(

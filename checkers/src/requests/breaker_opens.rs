@@ -50,50 +50,26 @@ impl Default for BreakerOptions {
 /// Each pair of caller and callee has a breaker. If several instances of a tier have one each, `caller` must name the
 /// instance.
 pub fn breaker_opens(attempts: &[Attempt], options: &BreakerOptions) -> Judgement {
-    let (mut opened, mut probes) = (0, 0);
+    let mut opened = 0;
+    let mut probes = 0;
     let mut first: Option<(u64, Judgement)> = None;
-    for ((caller, callee), mut events) in events_by_pair(attempts) {
-        let has_failed = |event: &Event| !event.is_start && attempts[event.index].outcome != AttemptOutcome::Ok;
-        // Other attempts of the same time may have followed an instant success, but must have preceded an instant failure.
-        let place = |event: &Event| match &attempts[event.index] {
-            attempt if !is_instant(attempt) => 1,
-            attempt if matches!(attempt.outcome, AttemptOutcome::Ok | AttemptOutcome::Refused) => 0,
-            _ => 2,
+
+    for ((caller, callee), events) in events_by_pair(attempts) {
+        let Some(Replay { breaker, breach }) = replay(attempts, events, options) else {
+            return Judgement::unknown(format!(
+                "{caller} got too many answers of {callee} at the same time to tell when its breaker was open"
+            ));
         };
-        events.sort_unstable_by_key(|event| (event.at, event.is_start, has_failed(event), place(event), event.index));
-        let mut possible = vec![Breaker::new(options)];
-        for together in events.chunk_by(|one, other| (one.at, one.is_start) == (other.at, other.is_start)) {
-            let successes = together.partition_point(|event| !has_failed(event));
-            if !together[0].is_start && (1..together.len()).contains(&successes) {
-                let undecided: Vec<Breaker<'_>> =
-                    possible.iter().filter(|breaker| breaker.is_half_open()).cloned().collect();
-                possible.iter_mut().for_each(|breaker| breaker.learn_all(attempts, together));
-                let (successes, failures) = together.split_at(successes);
-                possible.extend(undecided.into_iter().map(|mut breaker| {
-                    breaker.learn_all(attempts, failures);
-                    breaker.learn_all(attempts, successes);
-                    breaker
-                }));
-                continue;
-            }
-            if let Some((at, Breach { name, proof, problem })) = observe(&mut possible, attempts, together) {
-                if first.as_ref().is_none_or(|(earliest, _)| at < *earliest) {
-                    let sentence = format!("{caller} {problem} {callee}");
-                    first = Some((at, Judgement::invalid(name, proof, sentence)));
-                }
-                break;
-            }
-            if possible.len() > MAX_STATES {
-                let reason = format!(
-                    "{caller} got too many answers of {callee} at the same time to tell when its breaker was open"
-                );
-                return Judgement::unknown(reason);
-            }
+
+        opened += breaker.opened;
+        probes += breaker.probes;
+        if let Some((at, Breach { name, proof, problem })) = breach
+            && first.as_ref().is_none_or(|(earliest, _)| at < *earliest)
+        {
+            first = Some((at, Judgement::invalid(name, proof, format!("{caller} {problem} {callee}"))));
         }
-        let breaker = &possible[0];
-        (opened, probes) = (opened + breaker.opened, probes + breaker.probes);
     }
-    let figures = vec![("breaker-opened", opened), ("breaker-probes", probes)];
+
     let judgement = match first {
         Some((_, broken)) => broken,
         None if opened == 0 => Judgement::unknown(format!(
@@ -104,7 +80,58 @@ pub fn breaker_opens(attempts: &[Attempt], options: &BreakerOptions) -> Judgemen
         )),
         None => Judgement::valid(format!("breakers opened {opened} times and sent {probes} probes")),
     };
-    judgement.with_figures(figures)
+    judgement.with_figures(vec![("breaker-opened", opened), ("breaker-probes", probes)])
+}
+
+struct Replay<'a> {
+    /// One of the states in which the breaker may have ended.
+    breaker: Breaker<'a>,
+    /// The first attempt that no state permits, with its time.
+    breach: Option<(u64, Breach)>,
+}
+
+/// Follows the breaker of one pair up to its first breach. Returns `None` if it may be in too many states.
+fn replay<'a>(attempts: &[Attempt], mut events: Vec<Event>, options: &'a BreakerOptions) -> Option<Replay<'a>> {
+    events.sort_unstable_by_key(|one| (one.at, one.is_start, one.is_failure(attempts), one.rank(attempts), one.index));
+
+    let mut possible = vec![Breaker::new(options)];
+    let mut breach = None;
+    for together in events.chunk_by(|one, other| (one.at, one.is_start) == (other.at, other.is_start)) {
+        let (successes, failures) = together.split_at(together.partition_point(|event| !event.is_failure(attempts)));
+        if !successes.is_empty() && !failures.is_empty() {
+            learn_in_both_orders(&mut possible, attempts, successes, failures);
+            continue;
+        }
+
+        breach = observe(&mut possible, attempts, together);
+        if breach.is_some() {
+            break;
+        }
+        if possible.len() > MAX_STATES {
+            return None;
+        }
+    }
+    Some(Replay { breaker: possible.swap_remove(0), breach })
+}
+
+/// Of ends with the same time, the first decides a half-open breaker. It may be a success or a failure.
+fn learn_in_both_orders(
+    possible: &mut Vec<Breaker<'_>>,
+    attempts: &[Attempt],
+    successes: &[Event],
+    failures: &[Event],
+) {
+    let half_open: Vec<_> = possible.iter().filter(|breaker| breaker.is_half_open()).cloned().collect();
+    for breaker in possible.iter_mut() {
+        breaker.learn_all(attempts, successes);
+        breaker.learn_all(attempts, failures);
+    }
+
+    for mut breaker in half_open {
+        breaker.learn_all(attempts, failures);
+        breaker.learn_all(attempts, successes);
+        possible.push(breaker);
+    }
 }
 
 /// Returns the events of each pair of caller and callee, sorted by their names.
@@ -163,6 +190,21 @@ struct Event {
     at: u64,
     is_start: bool,
     index: usize,
+}
+
+impl Event {
+    fn is_failure(self, attempts: &[Attempt]) -> bool {
+        !self.is_start && attempts[self.index].outcome != AttemptOutcome::Ok
+    }
+
+    /// Other attempts of the same time may have followed an instant success, but must have preceded an instant failure.
+    fn rank(self, attempts: &[Attempt]) -> u8 {
+        match &attempts[self.index] {
+            attempt if !is_instant(attempt) => 1,
+            attempt if matches!(attempt.outcome, AttemptOutcome::Ok | AttemptOutcome::Refused) => 0,
+            _ => 2,
+        }
+    }
 }
 
 #[derive(Clone)]

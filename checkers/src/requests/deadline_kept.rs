@@ -18,55 +18,81 @@ use super::{Attempt, Judgement, seconds};
 ///
 /// The name of a callee must be its name as a caller, so that its own attempts are recognised.
 pub fn deadline_kept(attempts: &[Attempt]) -> Judgement {
-    // The latest deadline that each callee was given for a request, with the attempt that gave it.
-    let mut given: HashMap<(u64, &str), (u64, usize), FxBuildHasher> = HashMap::default();
-    let (mut judged, mut late, mut extended) = (0, 0, 0);
-    let mut first = None;
+    // The latest deadline that each callee was given for a request.
+    let mut given: HashMap<(u64, &str), Deadline, FxBuildHasher> = HashMap::default();
+    let mut tally = Tally::default();
+
     for (index, attempt) in attempts.iter().enumerate() {
-        let parent = given.get(&(attempt.request, &*attempt.caller)).copied();
-        let own = attempt.deadline.map(|deadline| (deadline, index));
-        if let (Some((own, _)), Some((parents, parent))) = (own, parent) {
-            judged += 1;
-            if own > parents {
-                extended += 1;
-                first.get_or_insert_with(|| {
-                    let sentence = format!(
-                        "{} gave {} a deadline {} after its own",
-                        attempt.caller,
-                        attempt.callee,
-                        seconds(own - parents),
-                    );
-                    Judgement::invalid("deadline-extended", [parent, index], sentence)
-                });
-            }
+        let inherited = given.get(&(attempt.request, &*attempt.caller)).copied();
+        let own = attempt.deadline.map(|at| Deadline { at, given_by: index });
+        if let (Some(own), Some(inherited)) = (own, inherited) {
+            tally.judge_deadline(attempt, own, inherited);
         }
-        let Some((deadline, by)) = own.into_iter().chain(parent).min() else { continue };
-        if let Some(began) = attempt.work_began {
-            judged += 1;
-            if began > deadline {
-                late += 1;
-                first.get_or_insert_with(|| {
-                    let sentence = format!(
-                        "{} began to work on a request of {} {} after its deadline",
-                        attempt.callee,
-                        attempt.caller,
-                        seconds(began - deadline),
-                    );
-                    let proof = if by == index { vec![index] } else { vec![by, index] };
-                    Judgement::invalid("dead-work", proof, sentence)
-                });
-            }
-        }
-        let latest = given.entry((attempt.request, &attempt.callee)).or_insert((deadline, by));
-        *latest = (*latest).max((deadline, by));
+
+        let Some(deadline) = own.into_iter().chain(inherited).min() else { continue };
+        tally.judge_work(attempt, index, deadline);
+
+        let latest = given.entry((attempt.request, &attempt.callee)).or_insert(deadline);
+        *latest = deadline.max(*latest);
     }
-    let figures = vec![("late-work", late), ("extended-deadlines", extended)];
+
+    let Tally { judged, late, extended, first } = tally;
     let judgement = match first {
         Some(broken) => broken,
         None if judged == 0 => Judgement::unknown("no attempt has both a deadline and a time at which work began"),
         None => Judgement::valid(format!("{judged} deadlines were kept")),
     };
-    judgement.with_figures(figures)
+    judgement.with_figures(vec![("late-work", late), ("extended-deadlines", extended)])
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Deadline {
+    at: u64,
+    /// The index of an attempt.
+    given_by: usize,
+}
+
+#[derive(Default)]
+struct Tally {
+    judged: u64,
+    late: u64,
+    extended: u64,
+    /// The first violation.
+    first: Option<Judgement>,
+}
+
+impl Tally {
+    fn judge_deadline(&mut self, attempt: &Attempt, own: Deadline, inherited: Deadline) {
+        self.judged += 1;
+        if own.at <= inherited.at {
+            return;
+        }
+
+        self.extended += 1;
+        self.first.get_or_insert_with(|| {
+            let Attempt { caller, callee, .. } = attempt;
+            let sentence =
+                format!("{caller} gave {callee} a deadline {} after its own", seconds(own.at - inherited.at));
+            Judgement::invalid("deadline-extended", [inherited.given_by, own.given_by], sentence)
+        });
+    }
+
+    fn judge_work(&mut self, attempt: &Attempt, index: usize, deadline: Deadline) {
+        let Some(began) = attempt.work_began else { return };
+        self.judged += 1;
+        if began <= deadline.at {
+            return;
+        }
+
+        self.late += 1;
+        self.first.get_or_insert_with(|| {
+            let Attempt { caller, callee, .. } = attempt;
+            let delay = seconds(began - deadline.at);
+            let sentence = format!("{callee} began to work on a request of {caller} {delay} after its deadline");
+            let proof = if deadline.given_by == index { vec![index] } else { vec![deadline.given_by, index] };
+            Judgement::invalid("dead-work", proof, sentence)
+        });
+    }
 }
 
 #[cfg(test)]

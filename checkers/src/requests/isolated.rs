@@ -46,6 +46,11 @@ impl IsolationOptions {
         let outages = faults.map(|faults| [faults.start, end(faults)]).into_iter().collect();
         IsolationOptions { outages, ..IsolationOptions::default() }
     }
+
+    fn is_in_outage(&self, request: &UserRequest<'_>) -> bool {
+        let end = request.end.unwrap_or(request.start);
+        self.outages.iter().any(|[from, to]| request.start < *to && end >= *from)
+    }
 }
 
 /// The number of requests, and how many of them succeeded.
@@ -66,62 +71,94 @@ pub fn isolated(attempts: &[Attempt], options: &IsolationOptions) -> Judgement {
     if let Err(reason) = ends_are_known(attempts) {
         return Judgement::unknown(reason);
     }
-    let IsolationOptions { protected, saturated, .. } = options;
-    let is_disturbed = |request: &UserRequest<'_>| {
-        let end = request.end.unwrap_or(request.start);
-        options.outages.iter().any(|[from, to]| request.start < *to && end >= *from)
-    };
+
     let mut requests = user_requests(attempts);
-    requests.retain(|request| !is_disturbed(request));
-    let window = nanoseconds(options.window).max(1);
-    let (mut pressed, mut usual, mut windows, mut failed) = (Count::default(), Count::default(), 0, Vec::new());
+    requests.retain(|request| !options.is_in_outage(request));
+
+    let length = nanoseconds(options.window).max(1);
     let first = requests.first().map_or(0, |request| request.start);
-    let number = |request: &UserRequest<'_>| request.start.saturating_sub(first) / window;
-    for part in requests.chunk_by(|one, next| number(one) == number(next)) {
-        let of = |class: &Arc<str>| part.iter().filter(|request| request.class == &**class).collect::<Vec<_>>();
-        let is_starved =
-            |outcome: AttemptOutcome| matches!(outcome, AttemptOutcome::Refused | AttemptOutcome::TimedOut);
-        let (pressing, kept) = (of(saturated), of(protected));
-        let starved = pressing.iter().filter(|request| !request.succeeded && is_starved(request.outcome)).count();
-        if part.iter().all(|request| !request.succeeded) {
-            continue;
+    let window_of = |request: &UserRequest<'_>| request.start.saturating_sub(first) / length;
+    let mut tally = Tally::default();
+    for window in requests.chunk_by(|one, next| window_of(one) == window_of(next)) {
+        tally.add_window(window, options);
+    }
+
+    let IsolationOptions { protected, saturated, .. } = options;
+    if tally.saturated_windows == 0 {
+        return Judgement::unknown(format!("{saturated} was never saturated, so {protected} was not put to the test"));
+    }
+    if tally.pressed.all == 0 {
+        return Judgement::unknown(format!("no {protected} request began while {saturated} was saturated"));
+    }
+
+    tally.judge(options).with_figures(vec![
+        ("protected-percent-saturated", (100.0 * tally.pressed.share()) as u64),
+        ("protected-percent-otherwise", (100.0 * tally.usual.share()) as u64),
+        ("saturated-ns", tally.saturated_windows * length),
+    ])
+}
+
+/// The requests of the protected class.
+#[derive(Default)]
+struct Tally {
+    /// Those in saturated windows.
+    pressed: Count,
+    usual: Count,
+    /// The first attempt of each request that failed in a saturated window.
+    failed: Vec<usize>,
+    saturated_windows: u64,
+}
+
+impl Tally {
+    fn add_window(&mut self, window: &[UserRequest<'_>], options: &IsolationOptions) {
+        // If nothing succeeded, a node may have been broken.
+        if window.iter().all(|request| !request.succeeded) {
+            return;
         }
-        let is_saturated = starved > 0 && 10 * starved >= pressing.len();
-        let count = if is_saturated { &mut pressed } else { &mut usual };
-        count.all += kept.len();
-        count.succeeded += kept.iter().filter(|request| request.succeeded).count();
-        if is_saturated {
-            windows += 1;
-            failed.extend(kept.iter().filter(|request| !request.succeeded).map(|request| request.first));
+
+        let is_saturated = is_saturated(window, &options.saturated);
+        self.saturated_windows += u64::from(is_saturated);
+
+        let count = if is_saturated { &mut self.pressed } else { &mut self.usual };
+        for request in window.iter().filter(|request| request.class == &*options.protected) {
+            count.all += 1;
+            if request.succeeded {
+                count.succeeded += 1;
+            } else if is_saturated {
+                self.failed.push(request.first);
+            }
         }
     }
-    if pressed.all == 0 {
-        return Judgement::unknown(match windows {
-            0 => format!("{saturated} was never saturated, so {protected} was not put to the test"),
-            _ => format!("no {protected} request began while {saturated} was saturated"),
-        });
+
+    fn judge(&self, options: &IsolationOptions) -> Judgement {
+        let Tally { pressed, usual, .. } = self;
+        let IsolationOptions { protected, saturated, .. } = options;
+        let otherwise = match usual.all {
+            0 => "; there was no undisturbed period, so the baseline is 100 %".to_owned(),
+            all => format!(", and {:.1} % of {all} in undisturbed times", 100.0 * usual.share()),
+        };
+        let sentence = format!(
+            "{:.1} % of {} {protected} requests succeeded while {saturated} was saturated (not counting outages){otherwise}",
+            100.0 * pressed.share(),
+            pressed.all,
+        );
+
+        // Rounded down, so that one failure among a few requests proves nothing.
+        let required = (f64::from(options.percent) / 100.0 * usual.share() * pressed.all as f64).floor();
+        if pressed.succeeded as f64 >= required {
+            return Judgement::valid(sentence);
+        }
+        Judgement::invalid("not-isolated", self.failed.iter().copied().take(5), sentence)
     }
-    let otherwise = match usual.all {
-        0 => "; there was no undisturbed period, so the baseline is 100 %".to_owned(),
-        all => format!(", and {:.1} % of {all} in undisturbed times", 100.0 * usual.share()),
-    };
-    let sentence = format!(
-        "{:.1} % of {} {protected} requests succeeded while {saturated} was saturated (not counting outages){otherwise}",
-        100.0 * pressed.share(),
-        pressed.all,
-    );
-    // Rounded down, so that one failure among a few requests proves nothing.
-    let required = (f64::from(options.percent) / 100.0 * usual.share() * pressed.all as f64).floor();
-    let figures = vec![
-        ("protected-percent-saturated", (100.0 * pressed.share()) as u64),
-        ("protected-percent-otherwise", (100.0 * usual.share()) as u64),
-        ("saturated-ns", windows * window),
-    ];
-    let judgement = match pressed.succeeded as f64 >= required {
-        true => Judgement::valid(sentence),
-        false => Judgement::invalid("not-isolated", failed.into_iter().take(5), sentence),
-    };
-    judgement.with_figures(figures)
+}
+
+/// True if at least a tenth of the requests of a class were refused or timed out.
+fn is_saturated(window: &[UserRequest<'_>], class: &str) -> bool {
+    let requests = window.iter().filter(|request| request.class == class);
+    let failed = requests.clone().filter(|request| !request.succeeded);
+    let starved =
+        failed.filter(|one| matches!(one.outcome, AttemptOutcome::Refused | AttemptOutcome::TimedOut)).count();
+    starved > 0 && 10 * starved >= requests.count()
 }
 
 #[cfg(test)]

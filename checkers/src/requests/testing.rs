@@ -74,6 +74,23 @@ fn logs() -> impl Strategy<Value = Vec<Attempt>> {
     })
 }
 
+/// True if the caller of an attempt has made an earlier one for the same request.
+fn is_retry(log: &[Attempt], index: usize) -> bool {
+    log[..index].iter().any(|other| other.caller == log[index].caller && other.request == log[index].request)
+}
+
+/// The definition: every window that ends with an attempt is counted on its own.
+fn has_retry_storm(log: &[Attempt], options: &RetryOptions) -> bool {
+    let window = super::nanoseconds(options.window);
+    let are_retries: Vec<bool> = (0..log.len()).map(|index| is_retry(log, index)).collect();
+
+    log.iter().enumerate().any(|(end, last)| {
+        let within = (0..=end).filter(|&at| log[at].caller == last.caller && log[at].start + window > last.start);
+        let (retries, first): (Vec<usize>, Vec<usize>) = within.partition(|&at| are_retries[at]);
+        100 * retries.len() > first.len() * options.percent as usize + 100 * options.reserve as usize
+    })
+}
+
 proptest! {
     #[test]
     fn clocks_and_names_change_no_verdict(log in logs(), shift in 0..1_000_000_u64) {
@@ -106,27 +123,15 @@ proptest! {
         prop_assert_eq!(name(&judgement), "unknown");
     }
 
-    /// The definition: every window that ends with an attempt is counted on its own.
     #[test]
     fn each_window_of_retries_is_judged(log in logs(), percent in 0..150_u32, length in 1..6_000_u64) {
         let window = std::time::Duration::from_millis(length);
         let options = RetryOptions { percent, reserve: 3, window, per_caller: false };
         let log = &log[..log.len().min(100)];
-        let is_retry = |index: usize| {
-            let one = &log[index];
-            log[..index].iter().any(|other| other.caller == one.caller && other.request == one.request)
-        };
-        let is_retry: Vec<bool> = (0..log.len()).map(is_retry).collect();
-        let exceeds = |last: usize| {
-            let within = |index: &usize| {
-                log[*index].caller == log[last].caller && log[*index].start + length * MS > log[last].start
-            };
-            let (retries, first): (Vec<usize>, Vec<usize>) = (0..=last).filter(within).partition(|index| is_retry[*index]);
-            100 * retries.len() > first.len() * percent as usize + 300
-        };
+
         let expected = if log.iter().all(|one| one.outcome == AttemptOutcome::Ok) {
             "unknown"
-        } else if (0..log.len()).any(exceeds) {
+        } else if has_retry_storm(log, &options) {
             "retry-storm"
         } else {
             "valid"

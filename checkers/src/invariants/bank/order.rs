@@ -26,6 +26,8 @@
 //! soon or never, or in which only some of a sample do. Many transfers have many subsets with one sum, so a sample often
 //! has one too.
 
+mod explain;
+
 use std::hash::BuildHasher;
 
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
@@ -36,7 +38,7 @@ use crate::verdict::Anomaly;
 
 use super::selection::{MAX_AMOUNTS, all, small, with_one_of};
 use super::{Account, balances};
-use crate::invariants::objects::{Object, anomaly};
+use crate::invariants::objects::Object;
 
 /// Limits of the search: the number of configurations visited and the number of sums listed.
 const MAX_CONFIGURATIONS: usize = 200_000;
@@ -50,11 +52,6 @@ const MANY_PENDING: usize = MAX_AMOUNTS / 2;
 const FEW_UNKNOWN: [usize; 5] = [0, 1, 2, 4, usize::MAX];
 
 const SAMPLES: usize = 8;
-
-/// Number of earlier reads that are tried as the second half of a proof.
-const WITNESSES: usize = 64;
-/// Proofs with more steps are not reduced; they contain only the steps close to the read.
-const REDUCED: usize = 36;
 
 /// Returns the anomaly in the reads of a bank, or an error with the reason if the search gave up.
 pub(super) fn judge(object: &Object<'_>) -> Result<Option<Anomaly>, String> {
@@ -172,97 +169,6 @@ impl<'a> Ledger<'a> {
         }
         Ok(ledger)
     }
-
-    /// Explains why the events up to the completion of a read have no order. If possible, the explanation needs only
-    /// one earlier read.
-    fn explain(&self, read: usize, name: &str) -> Anomaly {
-        let read = self.steps[read];
-        let matters = |step: &&Step<'a>| step.invoked < read.completed;
-        let mut others: Vec<Step<'a>> =
-            self.steps.iter().filter(matters).filter(|step| step.is_read).copied().collect();
-        others.retain(|other| other.operation.id() != read.operation.id());
-        others.shared_sort_by_key(|other| std::cmp::Reverse(other.completed));
-        let with = |other: Option<Step<'a>>| -> Vec<Step<'a>> {
-            let end = other.map_or(read.completed, |other| other.completed.max(read.completed));
-            let is_kept = |step: &&Step<'a>| {
-                let id = Some(step.operation.id());
-                let is_chosen = id == Some(read.operation.id()) || id == other.map(|other| other.operation.id());
-                step.invoked < end && (!step.is_read || is_chosen)
-            };
-            self.steps.iter().filter(is_kept).copied().collect()
-        };
-        let pairs = others.into_iter().take(WITNESSES).map(|other| (Some(other), None, with(Some(other))));
-        let alone = self.opened.map(|_| (None, self.opening, with(None)));
-        let proved =
-            pairs.chain(alone).find(|(_, held, steps)| matches!(search(steps, *held), SearchResult::NoOrder(_)));
-        // Rarely, the proof needs more than two reads.
-        let all = || (None, self.opening, self.steps.iter().filter(matters).copied().collect());
-        let (other, held, steps) = proved.unwrap_or_else(all);
-        let mut anomaly = build_anomaly(read, other, steps, held, name);
-        anomaly.proof.extend(self.opened.filter(|_| held.is_some()).map(Operation::id));
-        anomaly.proof.sort_unstable();
-        anomaly
-    }
-}
-
-/// Builds the anomaly for steps that have no order. The proof leaves out transfers that are not needed for the
-/// contradiction.
-fn build_anomaly<'a>(
-    read: Step<'a>,
-    other: Option<Step<'a>>,
-    mut steps: Vec<Step<'a>>,
-    held: Option<u128>,
-    name: &str,
-) -> Anomaly {
-    let is_bound = |step: &Step<'a>| !step.is_read && step.completed != NEVER;
-    let unreduced = steps.len() > REDUCED;
-    if unreduced {
-        let from = other.map_or(0, |other| other.invoked.min(read.invoked));
-        steps.retain(|step| step.completed > from);
-    }
-    let mut at = 0;
-    while at < steps.len() && !unreduced {
-        let step = steps[at];
-        if step.is_read && step.operation.id() != read.operation.id() {
-            steps.remove(at);
-            if matches!(search(&steps, held), SearchResult::NoOrder(_)) {
-                continue;
-            }
-            steps.insert(at, step);
-        } else if is_bound(&step) {
-            steps[at].completed = NEVER;
-            if !matches!(search(&steps, held), SearchResult::NoOrder(_)) {
-                steps[at] = step;
-            }
-        }
-        at += 1;
-    }
-    let of = |step: Step<'a>| {
-        let operation = step.operation;
-        format!(
-            "process {} found {} in the accounts{name} {}",
-            operation.client(),
-            operation.result(),
-            operation.ended()
-        )
-    };
-    let missed = steps.iter().find(|step| is_bound(step) && step.completed < read.invoked).filter(|_| !unreduced);
-    let (kind, why) = match (missed, other) {
-        (Some(transfer), _) => {
-            let (process, ended) = (transfer.operation.client(), transfer.operation.ended());
-            let transfer = transfer.operation.argument();
-            (
-                "stale-read",
-                format!("but the transfer {transfer} is missing, which process {process} had completed {ended}"),
-            )
-        }
-        (None, Some(other)) => {
-            ("unexplained-balances", format!("but no transfers explain the difference to another read: {}", of(other)))
-        }
-        (None, None) => ("unexplained-balances", "but no transfers explain these balances".to_owned()),
-    };
-    let proof = steps.iter().filter(|step| step.is_read || is_bound(step)).map(|step| step.operation);
-    Anomaly { unreduced, ..anomaly(kind, proof, format!("{}, {why}", of(read))) }
 }
 
 /// The result of a search.

@@ -103,26 +103,46 @@ impl Readers {
 
     /// Returns a chain of at least three operations whose last one ended before the first began.
     fn backwards(&self, operations: &[Operation<'_>], order: &[u32]) -> Option<Vec<u32>> {
-        // For each operation: the latest start of a chain that leads to it, and its predecessor in that chain.
-        let mut latest: Vec<Option<(EventPosition, u32)>> = vec![None; operations.len()];
+        // For each operation: of the chains that lead to it, the one that began last.
+        let mut latest: Vec<Option<Chain>> = vec![None; operations.len()];
         for &row in order {
-            let senders = || self.senders[row as usize].iter().copied();
-            let longer = senders().filter_map(|sender| Some((latest[sender as usize]?.0, sender))).max();
-            if let Some((begun, sender)) = longer
-                && operations[row as usize].completed() < begun
+            let senders = &self.senders[row as usize];
+            let longer = senders.iter().filter_map(|&sender| Some(Chain { sender, ..latest[sender as usize]? })).max();
+            if let Some(chain) = longer
+                && operations[row as usize].completed() < chain.begun
             {
-                let before = |row: &u32| match operations[*row as usize].invoked() == begun {
-                    true => None,
-                    false => latest[*row as usize].map(|(_, sender)| sender),
-                };
-                let mut chain: Vec<u32> = std::iter::successors(Some(sender), before).collect();
-                chain.reverse();
-                chain.push(row);
-                return Some(chain);
+                return Some(chain.rows_to(row, operations, &latest));
             }
-            latest[row as usize] =
-                senders().map(|sender| (operations[sender as usize].invoked(), sender)).max().max(longer);
+
+            let direct = senders.iter().map(|&sender| Chain { begun: operations[sender as usize].invoked(), sender });
+            latest[row as usize] = direct.max().max(longer);
         }
         None
+    }
+}
+
+/// A chain of messages that leads to an operation. Chains are ordered by their start.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Chain {
+    /// The invocation of its first operation.
+    begun: EventPosition,
+    /// The sender of its last message.
+    sender: u32,
+}
+
+impl Chain {
+    /// Returns the operations of the chain, from its first one to the `reader` of its last message.
+    fn rows_to(self, reader: u32, operations: &[Operation<'_>], latest: &[Option<Chain>]) -> Vec<u32> {
+        let mut rows = vec![reader, self.sender];
+        let mut row = self.sender;
+        while operations[row as usize].invoked() != self.begun
+            && let Some(earlier) = latest[row as usize]
+        {
+            row = earlier.sender;
+            rows.push(row);
+        }
+
+        rows.reverse();
+        rows
     }
 }

@@ -133,15 +133,16 @@ impl<'a> Log<'a> {
     /// committed.
     fn prove(&mut self, operations: &[Operation<'a>]) {
         for &reader in operations {
-            for one in polls(reader) {
-                let sender = self.sent.get(&(self.logs.place(one.key), one.value));
-                let is_other =
-                    |sender: &&Operation<'_>| sender.outcome() == Outcome::Info && sender.id() != reader.id();
-                if let Some(sender) = sender.filter(is_other) {
-                    let proof = self.proofs.entry(sender.id()).or_insert(reader);
-                    if reader.completed() < proof.completed() {
-                        *proof = reader;
-                    }
+            for polled in polls(reader) {
+                let message = (self.logs.place(polled.key), polled.value);
+                let Some(sender) = self.sent.get(&message) else { continue };
+                if sender.outcome() != Outcome::Info || sender.id() == reader.id() {
+                    continue;
+                }
+
+                let proof = self.proofs.entry(sender.id()).or_insert(reader);
+                if reader.completed() < proof.completed() {
+                    *proof = reader;
                 }
             }
         }

@@ -78,6 +78,22 @@ impl<'a> Read<'a> {
         }
         read
     }
+
+    /// Finds a polled message behind `place`. If that is unknown, `next` is a message that is certainly behind it.
+    fn later_by_offset(&self, log: usize, place: Option<Seen<'a>>, next: Option<Seen<'a>>) -> Option<Passed<'a>> {
+        let furthest = *self.furthest.get(&log)?;
+        match (place, next) {
+            (Some(place), _) if furthest.offset > place.offset => Some(Passed::Later(furthest, place.by)),
+            (None, Some(next)) if furthest.offset >= next.offset => Some(Passed::Later(furthest, next.by)),
+            _ => None,
+        }
+    }
+
+    /// Finds a polled message whose sender began after `committed` had ended.
+    fn later_by_time(&self, log: usize, committed: Operation<'a>) -> Option<Passed<'a>> {
+        let (begun, newest, sender) = *self.newest.get(&log)?;
+        (committed.completed() < begun).then_some(Passed::Later(newest, sender))
+    }
 }
 
 /// Returns the lost messages, and the numbers of those that may be lost.
@@ -92,45 +108,56 @@ pub(super) fn find<'a>(
     for one in &log.seen {
         places.entry((one.log, one.value)).or_insert(*one);
     }
-    let is_untold =
-        |one: &Operation<'_>| one.outcome() == Outcome::Info && asks_for_messages(*one) && !tells_what_it_polled(*one);
-    let may_be_read = operations.iter().any(is_untold);
-    // The next message of the same transaction with a known position. Messages sent earlier in the transaction have
-    // lower offsets.
-    let mut next: FxHashMap<(OperationId, usize), Seen<'a>> = FxHashMap::default();
-    let (mut lost, mut doubts) = (Vec::new(), Doubts::default());
+
+    let may_be_read = operations.iter().copied().any(may_have_polled_anything);
     let senders = operations.iter().filter(|one| one.outcome() != Outcome::Fail && sends(**one).next().is_some());
     let last_send = senders.map(|sender| sender.completed()).max();
-    let end = |of: usize| {
-        let (poll, assigned) = log.ends.get(&of).copied().filter(|_| is_timed)?;
-        (last_send < Some(poll.invoked())).then_some(Passed::End(poll, assigned))
-    };
+
+    // The next message of the same transaction with a known position. Messages sent earlier in the transaction have
+    // lower offsets.
+    let mut next_by_sender: FxHashMap<(OperationId, usize), Seen<'a>> = FxHashMap::default();
+    let mut lost = Vec::new();
+    let mut doubts = Doubts::default();
     for &message in log.messages.iter().rev() {
+        let (log_index, _) = message;
         let sender = log.sent[&message];
         let place = places.get(&message).copied();
-        let behind = match place {
-            Some(place) => next.insert((sender.id(), message.0), place),
-            None => next.get(&(sender.id(), message.0)).copied(),
+        let next = match place {
+            Some(place) => next_by_sender.insert((sender.id(), log_index), place),
+            None => next_by_sender.get(&(sender.id(), log_index)).copied(),
         };
-        let Some(committed) = log.committed(sender).filter(|_| !read.messages.contains(&message)) else { continue };
-        let furthest = read.furthest.get(&message.0).copied();
-        let by_offset = match (place, behind) {
-            (Some(place), _) => furthest.filter(|one| one.offset > place.offset).map(|one| (one, place.by)),
-            (None, Some(behind)) => furthest.filter(|one| one.offset >= behind.offset).map(|one| (one, behind.by)),
-            (None, None) => None,
-        };
-        let by_time = || {
-            let (begun, one, sender) = read.newest.get(&message.0).copied()?;
-            (is_timed && place.is_none() && committed.completed() < begun).then_some((one, sender))
-        };
-        let later = by_offset.or_else(by_time).map(|(later, between)| Passed::Later(later, between));
+
+        let Some(committed) = log.committed(sender) else { continue };
+        if read.messages.contains(&message) {
+            continue;
+        }
+
+        let mut passed = read.later_by_offset(log_index, place, next);
+        if is_timed && passed.is_none() && place.is_none() {
+            passed = read.later_by_time(log_index, committed);
+        }
+        if is_timed && passed.is_none() {
+            passed = end_after(last_send, log, log_index);
+        }
+
         let may_be_received = may_be_read && !place.is_some_and(|place| jumps.passed(&place));
-        match later.or_else(|| end(message.0)) {
+        match passed {
             None => doubts.never_reached += 1,
             Some(_) if may_be_received => doubts.perhaps_received += 1,
             Some(passed) => lost.push(LostMessage { message, sender, place, passed }),
         }
     }
+
     lost.reverse();
     (lost, doubts)
+}
+
+fn may_have_polled_anything(operation: Operation<'_>) -> bool {
+    operation.outcome() == Outcome::Info && asks_for_messages(operation) && !tells_what_it_polled(operation)
+}
+
+/// Finds a poll that began after the last send, and reached the end of a log.
+fn end_after<'a>(last_send: Option<EventPosition>, log: &Log<'a>, log_index: usize) -> Option<Passed<'a>> {
+    let (poll, assigned) = *log.ends.get(&log_index)?;
+    (last_send < Some(poll.invoked())).then_some(Passed::End(poll, assigned))
 }

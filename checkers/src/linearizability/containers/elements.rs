@@ -23,7 +23,7 @@ use std::ops::Range;
 use rustc_hash::FxHashMap;
 
 use crate::History;
-use crate::history::{EventPosition, NEVER, OperationId, Outcome, Value, ValueId};
+use crate::history::{EventPosition, NEVER, Operation, OperationId, Outcome, Value, ValueId};
 
 use super::Violation;
 use super::phrases::place;
@@ -74,6 +74,18 @@ pub(super) struct Element {
 }
 
 impl Element {
+    fn from_put(put: Operation<'_>) -> Element {
+        Element {
+            value: put.argument_id(),
+            put: put.id(),
+            take: None,
+            put_invoked: put.invoked(),
+            put_completed: if put.outcome() == Outcome::Ok { put.completed() } else { NEVER },
+            take_invoked: NEVER,
+            take_completed: NEVER,
+        }
+    }
+
     /// Returns the first and the last event between which the element was certainly in the container, if it ever was.
     pub(crate) fn certainly_in(&self) -> Option<Range<EventPosition>> {
         (self.put_completed < self.take_invoked).then_some(self.put_completed..self.take_invoked)
@@ -107,58 +119,69 @@ pub(super) fn collect(
     operations: &[OperationId],
     words: &Words,
 ) -> Option<Result<Elements, Violation>> {
-    let named = |name: &str| history.id_of(&Value::text(name));
-    let (put, take, empty) = (named(words.put), named(words.take), named("empty"));
-    let mut found = Elements::default();
-    let mut by_value: FxHashMap<ValueId, u32> = FxHashMap::default();
-    by_value.reserve(operations.len() / 2);
-    let mut takes: Vec<OperationId> = Vec::with_capacity(operations.len() / 2);
-    for &id in operations {
-        let operation = history.operation(id);
-        let function = Some(operation.function_id());
-        match operation.outcome() {
-            Outcome::Fail => {}
-            outcome if function == put => {
-                let value = operation.argument_id();
-                if by_value.insert(value, found.elements.len() as u32).is_some() {
-                    return None;
-                }
-                found.elements.push(Element {
-                    value,
-                    put: id,
-                    take: None,
-                    put_invoked: operation.invoked(),
-                    put_completed: if outcome == Outcome::Ok { operation.completed() } else { NEVER },
-                    take_invoked: NEVER,
-                    take_completed: NEVER,
-                });
-            }
-            _ if function != take => return None,
-            Outcome::Info => found.unknown.push(id),
-            Outcome::Ok if operation.result_id() == ValueId::NIL || Some(operation.result_id()) == empty => {
-                found.empties.push(id);
-            }
-            Outcome::Ok => takes.push(id),
-        }
-    }
+    let Unmatched { mut found, index_by_value, takes } = Unmatched::new(history, operations, words)?;
+
     for id in takes {
-        let operation = history.operation(id);
-        let Some(&at) = by_value.get(&operation.result_id()) else {
+        let take = history.operation(id);
+        let Some(&at) = index_by_value.get(&take.result_id()) else {
             return Some(Err(never_put(history, operations, id, words)));
         };
         let element = &mut found.elements[at as usize];
-        if element.put_invoked > operation.completed() {
+        if element.put_invoked > take.completed() {
             return Some(Err(taken_before_put(history, element, id, words)));
         }
         if let Some(first) = element.take {
             return Some(Err(taken_twice(history, element, first, id, words)));
         }
+
         element.take = Some(id);
-        element.take_invoked = operation.invoked();
-        element.take_completed = operation.completed();
+        element.take_invoked = take.invoked();
+        element.take_completed = take.completed();
     }
+
+    // A put of unknown outcome counts only if its element was taken.
     found.elements.retain(|element| element.put_completed != NEVER || !element.stays());
     Some(Ok(found))
+}
+
+/// The operations of a container, before the takes are matched with their elements.
+struct Unmatched {
+    found: Elements,
+    index_by_value: FxHashMap<ValueId, u32>,
+    /// The takes that returned an element.
+    takes: Vec<OperationId>,
+}
+
+impl Unmatched {
+    /// Returns `None` if an element may have been put in twice, or an operation is neither a put nor a take.
+    fn new(history: &History, operations: &[OperationId], words: &Words) -> Option<Unmatched> {
+        let [put, take, empty] = [words.put, words.take, "empty"].map(|name| history.id_of(&Value::text(name)));
+        let mut found = Elements::default();
+        let mut index_by_value = FxHashMap::default();
+        index_by_value.reserve(operations.len() / 2);
+        let mut takes = Vec::with_capacity(operations.len() / 2);
+
+        for &id in operations {
+            let operation = history.operation(id);
+            let function = Some(operation.function_id());
+            match operation.outcome() {
+                Outcome::Fail => {}
+                _ if function == put => {
+                    if index_by_value.insert(operation.argument_id(), found.elements.len() as u32).is_some() {
+                        return None;
+                    }
+                    found.elements.push(Element::from_put(operation));
+                }
+                _ if function != take => return None,
+                Outcome::Info => found.unknown.push(id),
+                Outcome::Ok if operation.result_id() == ValueId::NIL || Some(operation.result_id()) == empty => {
+                    found.empties.push(id);
+                }
+                Outcome::Ok => takes.push(id),
+            }
+        }
+        Some(Unmatched { found, index_by_value, takes })
+    }
 }
 
 fn never_put(history: &History, operations: &[OperationId], take: OperationId, words: &Words) -> Violation {

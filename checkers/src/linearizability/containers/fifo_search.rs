@@ -183,36 +183,40 @@ impl Queue {
         until: EventPosition,
         is_bound: impl Fn(OperationId) -> bool,
     ) -> Queue {
-        let named = |name: &str| history.id_of(&Value::text(name));
-        let (enqueue, empty) = (named("enqueue"), named("empty"));
-        let (mut puts, mut takes, mut empties, mut unknown) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let enqueue = history.id_of(&Value::text("enqueue"));
+        let empty = history.id_of(&Value::text("empty"));
+        let mut puts = Vec::new();
+        let mut takes = Vec::new();
+        let mut empties = Vec::new();
+        let mut unknown = Vec::new();
         let mut optional: FxHashMap<ValueId, Optional> = FxHashMap::default();
+
         for operation in operations.iter().map(|&id| history.operation(id)) {
             if operation.outcome() == Outcome::Fail || operation.invoked() >= until {
                 continue;
             }
+
             let is_known = operation.outcome() == Outcome::Ok && operation.completed() <= until;
-            let is_bound = is_bound(operation.id());
+            let is_certain = is_known && is_bound(operation.id());
             let is_put = Some(operation.function_id()) == enqueue;
             let value = if is_put { operation.argument_id() } else { operation.result_id() };
+            let found_empty = is_known && (value == ValueId::NIL || Some(value) == empty);
             let timed = Timed { value, invoked: operation.invoked(), completed: operation.completed(), slot: 0 };
-            match (is_put, is_known) {
-                (true, true) if is_bound => puts.push(timed),
-                (true, _) => {
+
+            match (is_put, is_certain) {
+                (true, true) => puts.push(timed),
+                (true, false) => {
                     let place = optional.len();
-                    let optional = optional.entry(value).or_insert(Optional { place, begun: Vec::new() });
-                    optional.begun.push(timed.invoked);
+                    optional.entry(value).or_insert(Optional { place, begun: Vec::new() }).begun.push(timed.invoked);
                 }
+                (false, true) if found_empty => empties.push(timed),
+                (false, true) => takes.push(timed),
+                // An empty take changes nothing, so an unbound one does not matter.
+                (false, false) if found_empty => {}
                 (false, false) => unknown.push(timed.invoked),
-                (false, true) if value == ValueId::NIL || Some(value) == empty => {
-                    if is_bound {
-                        empties.push(timed);
-                    }
-                }
-                (false, true) if is_bound => takes.push(timed),
-                (false, true) => unknown.push(timed.invoked),
             }
         }
+
         Queue { puts: Side::new(puts), takes: Side::new(takes), empties: Side::new(empties), unknown, optional }
     }
 

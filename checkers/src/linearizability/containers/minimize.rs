@@ -6,7 +6,7 @@
 //! operations that remain bound are the proof.
 
 use crate::History;
-use crate::history::{EventPosition, OperationId, Outcome, ValueId};
+use crate::history::{EventPosition, Operation, OperationId, Outcome, ValueId};
 use crate::model::is_empty_answer;
 use crate::verdict::Budget;
 
@@ -105,38 +105,71 @@ pub(super) fn minimize(
     budget: &Budget,
 ) -> Minimized {
     let mut trials = Trials { decide, budget, looked_at: 0, gave_up: false };
-    let mut operations: Vec<OperationId> = all.to_vec();
-    operations.retain(|&id| {
-        let operation = history.operation(id);
-        operation.outcome() != Outcome::Fail && operation.invoked() < until
-    });
-    let mut bound: Vec<OperationId> = operations.clone();
-    bound.retain(|&id| history.operation(id).outcome() == Outcome::Ok && history.operation(id).completed() <= until);
-    for (window, inside) in windows(&operations) {
-        if trials.has_none(&Part { operations: &window, until, bound: &inside }) {
-            (operations, bound) = (window, inside);
-            break;
-        }
-    }
-    let value = |id: OperationId| match kind(history, id) {
-        Kind::Put(value) | Kind::Take(value) => Some(value),
-        Kind::Empty | Kind::Unknown => None,
-    };
-    let mut values: Vec<ValueId> = operations.iter().filter_map(|&id| value(id)).collect();
-    values.sort_unstable_by_key(|value| value.0);
-    values.dedup();
-    let of_values = |operations: &[OperationId], values: &[ValueId]| -> Vec<OperationId> {
-        let kept = |value: ValueId| values.binary_search_by_key(&value.0, |kept| kept.0).is_ok();
-        operations.iter().copied().filter(|&id| value(id).is_none_or(kept)).collect()
-    };
-    let values = fewest(values, |fewer| {
-        let (operations, bound) = (of_values(&operations, fewer), of_values(&bound, fewer));
-        trials.has_none(&Part { operations: &operations, until, bound: &bound })
-    });
-    (operations, bound) = (of_values(&operations, &values), of_values(&bound, &values));
+    let whole = OwnedPart::new(history, all, until);
+
+    // A window makes all later trials cheaper.
+    let mut windows =
+        windows(&whole.operations).into_iter().map(|(operations, bound)| OwnedPart { operations, until, bound });
+    let part = windows.find(|window| trials.has_none(&window.as_part())).unwrap_or(whole);
+
+    let values = fewest(part.values(history), |fewer| trials.has_none(&part.with_values(history, fewer).as_part()));
+    let OwnedPart { operations, bound, .. } = part.with_values(history, &values);
+
+    // Only the trials of this last step show whether an operation can be freed.
     trials.gave_up = false;
     let proof = fewest(bound, |fewer| trials.has_none(&Part { operations: &operations, until, bound: fewer }));
     Minimized { operations, proof, is_reduced: !trials.gave_up }
+}
+
+struct OwnedPart {
+    operations: Vec<OperationId>,
+    until: EventPosition,
+    bound: Vec<OperationId>,
+}
+
+impl OwnedPart {
+    /// The operations that may have happened before `until`. Those that had succeeded by then are bound.
+    fn new(history: &History, all: &[OperationId], until: EventPosition) -> OwnedPart {
+        let all = all.iter().map(|&id| history.operation(id));
+        let possible = all.filter(|one| one.outcome() != Outcome::Fail && one.invoked() < until);
+        let certain = possible.clone().filter(|one| one.outcome() == Outcome::Ok && one.completed() <= until);
+        OwnedPart {
+            operations: possible.map(Operation::id).collect(),
+            until,
+            bound: certain.map(Operation::id).collect(),
+        }
+    }
+
+    fn as_part(&self) -> Part<'_> {
+        Part { operations: &self.operations, until: self.until, bound: &self.bound }
+    }
+
+    /// The distinct values, sorted by id.
+    fn values(&self, history: &History) -> Vec<ValueId> {
+        let mut values: Vec<ValueId> = self.operations.iter().filter_map(|&id| value_of(history, id)).collect();
+        values.sort_unstable_by_key(|value| value.0);
+        values.dedup();
+        values
+    }
+
+    /// Removes the operations on other values than these, which are sorted by id.
+    fn with_values(&self, history: &History, values: &[ValueId]) -> OwnedPart {
+        let is_kept = |id: &OperationId| {
+            value_of(history, *id).is_none_or(|value| values.binary_search_by_key(&value.0, |kept| kept.0).is_ok())
+        };
+        OwnedPart {
+            operations: self.operations.iter().copied().filter(is_kept).collect(),
+            until: self.until,
+            bound: self.bound.iter().copied().filter(is_kept).collect(),
+        }
+    }
+}
+
+fn value_of(history: &History, id: OperationId) -> Option<ValueId> {
+    match kind(history, id) {
+        Kind::Put(value) | Kind::Take(value) => Some(value),
+        Kind::Empty | Kind::Unknown => None,
+    }
 }
 
 /// Delta debugging (Zeller & Hildebrandt 2002): removes halves, quarters, and so on, down to single items, as long as

@@ -25,7 +25,7 @@ use crate::verdict::{Anomaly, Budget};
 use super::counting;
 use super::elements::QUEUE;
 use super::fifo_search::{Queue, SearchEnd};
-use super::minimize::{Decide, Kind, Minimized, Part, kind, minimize};
+use super::minimize::{Kind, Minimized, Part, kind, minimize};
 use super::unordered_search::Bag;
 use super::{Decision, phrases};
 
@@ -44,43 +44,48 @@ pub(super) fn judge(
     budget: &Budget,
 ) -> Finding {
     let is_fifo = name == ModelName::FifoQueue;
-    let decide = |part: &Part<'_>, budget: &Budget| {
-        let is_bound = |id| part.is_bound(id);
-        match is_fifo {
-            true => Queue::new(history, part.operations, part.until, is_bound).search(budget),
-            false => Bag::new(history, part.operations, part.until, is_bound).search(budget),
-        }
-    };
     let all = &object.operations;
+    let decide = |part: &Part<'_>, budget: &Budget| search_part(history, name, part, budget);
+
     // Counting finds some violations quickly. If there are few distinct values, its proofs are long, so the search is
     // tried as well.
-    let counted = counting::violation(history, all, &QUEUE);
-    let proves_with = |counted: &Option<Decision>, fewer: usize| match counted {
-        Some(Decision::Illegal { operations, .. }) => operations.len() <= fewer,
-        _ => false,
+    let mut counted = counting::violation(history, all, &QUEUE);
+    let max_proof = if is_fifo { FEW } else { usize::MAX };
+    if let Some(decision) = counted.take_if(|decision| has_proof_within(decision, max_proof)) {
+        return Finding::new(history, decision);
+    }
+
+    // If the violation is known already, the search can only shorten its proof, and so gets a small budget.
+    let max_configurations = if counted.is_some() { TRIAL + all.len() as u64 } else { u64::MAX };
+    let limited = Budget { configurations: budget.configurations.min(max_configurations), ..*budget };
+    let until = match decide(&Part { operations: all, until: NEVER, bound: all }, &limited) {
+        SearchEnd::NoOrder { until } => until,
+        _ if let Some(decision) = counted.take() => return Finding::new(history, decision),
+        SearchEnd::Order => return Finding::Legal,
+        SearchEnd::GaveUp { reached, spent } => return Finding::Undecided { deepest: reached, spent },
     };
-    let illegal = |decision| Finding::new(history, decision);
-    if proves_with(&counted, if is_fifo { FEW } else { usize::MAX }) {
-        return counted.map_or(Finding::Legal, illegal);
+
+    let minimized = if is_fifo {
+        minimize(history, all, until, &decide, |operations| windows(history, operations, until), budget)
+    } else {
+        minimize(history, all, until, &decide, |_| Vec::new(), budget)
+    };
+    match counted {
+        Some(decision) if has_proof_within(&decision, minimized.proof.len()) => Finding::new(history, decision),
+        _ => Finding::Illegal(vec![explain(history, object, calls, budget, until, &minimized)]),
     }
-    let most = if counted.is_some() { TRIAL + all.len() as u64 } else { u64::MAX };
-    let limited = Budget { configurations: budget.configurations.min(most), ..*budget };
-    match (decide(&Part { operations: all, until: NEVER, bound: all }, &limited), counted) {
-        (SearchEnd::NoOrder { until }, counted) => {
-            let windows = |operations: &[OperationId]| match is_fifo {
-                true => windows(history, operations, until),
-                false => Vec::new(),
-            };
-            let minimized = minimize(history, all, until, &decide as &Decide<'_>, windows, budget);
-            if proves_with(&counted, minimized.proof.len()) {
-                return counted.map_or(Finding::Legal, illegal);
-            }
-            Finding::Illegal(vec![explain(history, object, calls, budget, until, &minimized)])
-        }
-        (_, Some(counted)) => illegal(counted),
-        (SearchEnd::Order, None) => Finding::Legal,
-        (SearchEnd::GaveUp { reached, spent }, None) => Finding::Undecided { deepest: reached, spent },
+}
+
+fn search_part(history: &History, name: ModelName, part: &Part<'_>, budget: &Budget) -> SearchEnd {
+    let is_bound = |id| part.is_bound(id);
+    match name {
+        ModelName::FifoQueue => Queue::new(history, part.operations, part.until, is_bound).search(budget),
+        _ => Bag::new(history, part.operations, part.until, is_bound).search(budget),
     }
+}
+
+fn has_proof_within(decision: &Decision, max_operations: usize) -> bool {
+    matches!(decision, Decision::Illegal { operations, .. } if operations.len() <= max_operations)
 }
 
 /// Number of takes in the smallest window. Each further window has four times as many.
@@ -93,26 +98,26 @@ fn windows(
     operations: &[OperationId],
     until: EventPosition,
 ) -> Vec<(Vec<OperationId>, Vec<OperationId>)> {
-    let of = |is_put: bool| -> Vec<OperationId> {
-        let is_meant = |&id: &OperationId| match kind(history, id) {
-            Kind::Put(_) => is_put,
-            Kind::Take(_) | Kind::Unknown => !is_put,
-            Kind::Empty => !is_put && history.operation(id).completed() > until,
-        };
-        operations.iter().copied().filter(is_meant).collect()
-    };
-    let (puts, takes) = (numbers(history, &of(true), until), numbers(history, &of(false), until));
-    let known = takes.iter().filter(|take| take.most < usize::MAX).count();
+    let (puts, mut takes): (Vec<OperationId>, _) =
+        operations.iter().partition(|&&id| matches!(kind(history, id), Kind::Put(_)));
+    // An empty take that was still open counts as a take of unknown outcome.
+    takes.retain(|&id| kind(history, id) != Kind::Empty || history.operation(id).completed() > until);
+
+    let puts = numbers(history, &puts, until);
+    let takes = numbers(history, &takes, until);
+    let known_takes = takes.iter().filter(|take| take.is_known()).count();
+
     let mut windows = Vec::new();
     let mut width = SMALLEST;
-    while width < known {
-        let first = known - width;
-        let begins = |number: &&Number| number.most >= first;
-        let mut kept: Vec<&Number> = takes.iter().filter(begins).collect();
-        kept.extend(puts.iter().filter(begins).filter(|put| put.least < takes.len()));
-        kept.sort_unstable_by_key(|number| number.operation);
-        let bound = kept.iter().filter(|number| number.least >= first && number.most < usize::MAX);
-        windows.push((kept.iter().map(|number| number.operation).collect(), bound.map(|n| n.operation).collect()));
+    while width < known_takes {
+        let first = known_takes - width;
+        // A put behind the position of the last take was not taken.
+        let reached_puts = puts.iter().filter(|put| put.least < takes.len());
+        let mut inside: Vec<&Number> = takes.iter().chain(reached_puts).filter(|one| one.most >= first).collect();
+        inside.sort_unstable_by_key(|one| one.operation);
+
+        let bound = inside.iter().filter(|one| one.least >= first && one.is_known());
+        windows.push((inside.iter().map(|one| one.operation).collect(), bound.map(|one| one.operation).collect()));
         width *= 4;
     }
     windows
@@ -124,6 +129,12 @@ struct Number {
     operation: OperationId,
     least: usize,
     most: usize,
+}
+
+impl Number {
+    fn is_known(&self) -> bool {
+        self.most < usize::MAX
+    }
 }
 
 /// Numbers operations of one kind.

@@ -162,39 +162,55 @@ impl Search<'_> {
     /// Moves from event to event and pushes alternatives. Returns true if it reaches the end.
     fn follow(&mut self, mut now: Configuration, left: &mut Vec<Configuration>) -> bool {
         while let Some(&event) = self.bag.events.get(now.event) {
-            let Known { kind, .. } = self.bag.operations[event.operation as usize];
-            if !event.opens && !now.done.remove(&event.operation) {
-                let is_possible = match kind {
-                    Kind::Empty => self.empty_queue(&mut now, event.position),
-                    Kind::Take(value) => self.take(&mut now, value, event),
-                    Kind::Put(value) => {
-                        // Open empty takes can be placed just before this put, or later.
-                        let mut placed = now.clone();
-                        if self.has_empties(&now) && self.empty_queue(&mut placed, event.position) {
-                            if !self.visit(&now) {
-                                return false;
-                            }
-                            placed.event += 1;
-                            placed.done.remove(&event.operation);
-                            placed.held.insert(value, 1);
-                            left.push(placed);
-                        }
-                        *now.held.entry(value).or_default() += 1;
-                        true
-                    }
-                    Kind::Unknown => unreachable!("operations of unknown outcome are not known"),
-                };
-                if !is_possible {
-                    return false;
-                }
-                now.done.remove(&event.operation);
+            let is_due = !event.opens && !now.done.remove(&event.operation);
+            if is_due && !self.complete(&mut now, event, left) {
+                return false;
             }
+
             now.event += 1;
             self.forward();
             if now.held.is_empty() {
                 self.place_empties(&mut now);
             }
         }
+        true
+    }
+
+    /// Lets an operation take effect at its completion. Returns false if this path of the search ends there.
+    fn complete(&mut self, now: &mut Configuration, event: SearchEvent, left: &mut Vec<Configuration>) -> bool {
+        let is_possible = match self.bag.operations[event.operation as usize].kind {
+            Kind::Empty => self.empty_queue(now, event.position),
+            Kind::Take(value) => self.take(now, value, event),
+            Kind::Put(value) => self.put(now, value, event, left),
+            Kind::Unknown => unreachable!("operations of unknown outcome are not known"),
+        };
+
+        // Placing the open empty takes may have marked this operation, which is no longer open.
+        now.done.remove(&event.operation);
+        is_possible
+    }
+
+    /// Completes a put. Returns false if it has a choice that was visited before.
+    fn put(
+        &mut self,
+        now: &mut Configuration,
+        value: ValueId,
+        event: SearchEvent,
+        left: &mut Vec<Configuration>,
+    ) -> bool {
+        // Open empty takes can be placed just before this put, or later.
+        let mut placed = now.clone();
+        if self.has_empties(now) && self.empty_queue(&mut placed, event.position) {
+            if !self.visit(now) {
+                return false;
+            }
+            placed.event += 1;
+            placed.done.remove(&event.operation);
+            placed.held.insert(value, 1);
+            left.push(placed);
+        }
+
+        *now.held.entry(value).or_default() += 1;
         true
     }
 

@@ -20,8 +20,8 @@ use crate::linearizability::automaton::{Effect, State};
 use crate::linearizability::registers::Access;
 use crate::linearizability::zones::{self, Clash, Zones};
 
-use super::GrowingString;
 use super::pieces::{Parse, Pieces};
+use super::{Get, GrowingString};
 
 /// The result of the translation.
 pub(super) enum Judgement {
@@ -75,40 +75,69 @@ struct Chain<'a> {
     ends: Vec<(usize, u32)>,
 }
 
+struct PlacedGets {
+    /// The node of each returned string. [`NONE`] if it is ambiguous, or if no bound get returned it.
+    node_by_shown: Vec<u32>,
+    has_ambiguous: bool,
+}
+
+impl PlacedGets {
+    /// Returns a get as a read of the register, if its string has a node.
+    fn read(&self, get: &Get) -> Option<Access> {
+        let &Get { operation, shown, invoked, completed } = get;
+        let node = self.node_by_shown[shown as usize];
+        (node != NONE).then_some(Access { operation, effect: Effect::Read(node), invoked, completed, must: true })
+    }
+}
+
 impl Blocks {
     /// Decides the bound operations, or all operations if `bound` is `None`.
     pub(crate) fn judge(string: &GrowingString<'_>, pieces: &Pieces<'_>, bound: Option<&[OperationId]>) -> Judgement {
         let is_bound = |id: OperationId| bound.is_none_or(|bound| bound.binary_search(&id).is_ok());
         let nothing = Node { before: NONE, next: NONE, get: NONE, witness: NONE };
         let mut blocks = Blocks { nodes: vec![nothing], places: vec![NONE; string.changes.len()] };
-        let mut chains: FxHashMap<u32, Chain<'_>> = FxHashMap::default();
-        let mut of_shown = vec![NONE; string.shown.len()];
-        let mut undecided = false;
-        for (at, get) in string.gets.iter().enumerate().filter(|(_, get)| is_bound(get.operation)) {
-            let node = &mut of_shown[get.shown as usize];
-            if *node == NONE {
-                match blocks.place(string.shown[get.shown as usize], at as u32, pieces, &mut chains) {
-                    Ok(Some(place)) => *node = place,
-                    Ok(None) => {
-                        undecided = true;
-                        continue;
-                    }
-                    Err(violation) => return Judgement::Illegal(blocks, violation),
-                }
-            }
-            let first = &mut blocks.nodes[*node as usize].get;
-            if *first == NONE || get.completed < string.gets[*first as usize].completed {
-                *first = at as u32;
-            }
-        }
+
+        let placed = match blocks.place_gets(string, pieces, is_bound) {
+            Ok(placed) => placed,
+            Err(violation) => return Judgement::Illegal(blocks, violation),
+        };
+
         // Gets whose strings are ambiguous are left unbound: a violation without them is still a violation.
-        let (accesses, states) = blocks.accesses(string, &of_shown, is_bound);
+        let (accesses, states) = blocks.accesses(string, &placed, is_bound);
         match zones::judge(&accesses, states) {
-            Zones::Legal if undecided => Judgement::Undecided,
+            Zones::Legal if placed.has_ambiguous => Judgement::Undecided,
             Zones::Legal => Judgement::Legal,
             Zones::Illegal(clash) => Judgement::Illegal(blocks, Violation::Clash { accesses, clash }),
             Zones::Undecided => unreachable!("no string is left twice"),
         }
+    }
+
+    /// Adds the nodes of the strings that bound gets returned.
+    fn place_gets(
+        &mut self,
+        string: &GrowingString<'_>,
+        pieces: &Pieces<'_>,
+        is_bound: impl Fn(OperationId) -> bool,
+    ) -> Result<PlacedGets, Violation> {
+        let mut placed = PlacedGets { node_by_shown: vec![NONE; string.shown.len()], has_ambiguous: false };
+        let mut chains: FxHashMap<u32, Chain<'_>> = FxHashMap::default();
+
+        for (at, get) in string.gets.iter().enumerate().filter(|(_, get)| is_bound(get.operation)) {
+            let node = &mut placed.node_by_shown[get.shown as usize];
+            if *node == NONE {
+                let Some(place) = self.place(string.shown[get.shown as usize], at as u32, pieces, &mut chains)? else {
+                    placed.has_ambiguous = true;
+                    continue;
+                };
+                *node = place;
+            }
+
+            let first = &mut self.nodes[*node as usize].get;
+            if *first == NONE || get.completed < string.gets[*first as usize].completed {
+                *first = at as u32;
+            }
+        }
+        Ok(placed)
     }
 
     /// Returns the node of a string that a get returned, or `None` if the string is ambiguous.
@@ -201,40 +230,36 @@ impl Blocks {
     fn accesses(
         &self,
         string: &GrowingString<'_>,
-        of_shown: &[u32],
+        placed: &PlacedGets,
         is_bound: impl Fn(OperationId) -> bool,
     ) -> (Vec<Access>, usize) {
         let mut states = self.nodes.len() as State;
         let mut accesses = Vec::with_capacity(string.changes.len() + string.gets.len());
-        let is_placed = |get: &&super::Get| is_bound(get.operation) && of_shown[get.shown as usize] != NONE;
-        let mut gets = string.gets.iter().filter(is_placed).peekable();
-        let read = |get: &super::Get| Access {
-            operation: get.operation,
-            effect: Effect::Read(of_shown[get.shown as usize]),
-            invoked: get.invoked,
-            completed: get.completed,
-            must: true,
-        };
-        for (at, change) in string.changes.iter().enumerate() {
-            while let Some(get) = gets.next_if(|get| get.invoked < change.invoked) {
-                accesses.push(read(get));
+        let bound_gets = string.gets.iter().filter(|get| is_bound(get.operation));
+        let mut reads = bound_gets.filter_map(|get| placed.read(get)).peekable();
+
+        for (change, &place) in string.changes.iter().zip(&self.places) {
+            // Zones need the accesses in the order of their invocations, so the two lists are merged.
+            while let Some(read) = reads.next_if(|read| read.invoked < change.invoked) {
+                accesses.push(read);
             }
+
             let must = change.must && is_bound(change.operation);
-            let place = self.places[at];
             let effect = match self.nodes.get(place as usize) {
                 Some(node) if node.before == NONE => Effect::Write(place),
                 Some(node) => Effect::Cas(node.before, place),
+                // No get observed this change, so it writes a value of its own.
                 None if must => {
                     states += 1;
                     Effect::Write(states - 1)
                 }
                 None => continue,
             };
-            let &super::Change { operation, invoked, .. } = change;
             let completed = if must { change.completed } else { NEVER };
-            accesses.push(Access { operation, effect, invoked, completed, must });
+            accesses.push(Access { operation: change.operation, effect, invoked: change.invoked, completed, must });
         }
-        accesses.extend(gets.map(read));
+
+        accesses.extend(reads);
         (accesses, states as usize)
     }
 

@@ -272,36 +272,38 @@ impl<'h> Notation<'h> {
 
     /// The keys in an answer, sorted.
     fn entries(&self, found: &Value) -> Result<Vec<(Word, Seen)>, String> {
-        let pair =
-            |key: &Value, value: &Value| Ok((self.key(key), read(self.answer(Function::Get, &Value::Nil, value))?));
-        let item = |item: &Value| match (item.as_pair(), Parts::from_map(item)) {
-            (Some((key, value)), _) => pair(key, value),
-            (_, Some(mut parts)) => {
-                let key = self.key(parts.take("key").ok_or("expected a `key` in each entry")?);
-                Ok((key, Seen { exists: Some(true), ..read(parts)? }))
-            }
-            _ => Ok((self.key(item), Seen::existing(true))),
-        };
-
         match found {
             Value::Nil => Ok(Vec::new()),
             Value::Map(fields) => {
-                let mut entries =
-                    fields.iter().map(|(key, value)| pair(key, value)).collect::<Result<Vec<_>, String>>()?;
+                let mut entries: Vec<_> =
+                    fields.iter().map(|(key, value)| self.entry(key, value)).collect::<Result<_, _>>()?;
                 entries.sort_by(|one, other| one.0.cmp(&other.0));
                 Ok(entries)
             }
             Value::List(items) => {
-                let entries = items.iter().map(item).collect::<Result<Vec<_>, String>>()?;
-                if !entries.is_sorted_by_key(|(key, _)| key) {
-                    return Err(
-                        "its keys are not in ascending order: record a map if their order means nothing".to_owned()
-                    );
+                let entries: Vec<_> = items.iter().map(|item| self.listed_entry(item)).collect::<Result<_, _>>()?;
+                if entries.is_sorted_by_key(|(key, _)| key) {
+                    return Ok(entries);
                 }
-                Ok(entries)
+                Err("its keys are not in ascending order: record a map if their order means nothing".to_owned())
             }
             other => Err(format!("expected a list or a map of keys as its result, found {other}")),
         }
+    }
+
+    fn entry(&self, key: &Value, value: &Value) -> Result<(Word, Seen), String> {
+        Ok((self.key(key), read(self.answer(Function::Get, &Value::Nil, value))?))
+    }
+
+    /// An item of a list is a pair of key and value, a map with the field `key`, or only a key.
+    fn listed_entry(&self, item: &Value) -> Result<(Word, Seen), String> {
+        if let Some((key, value)) = item.as_pair() {
+            return self.entry(key, value);
+        }
+        let Some(mut parts) = Parts::from_map(item) else { return Ok((self.key(item), Seen::existing(true))) };
+
+        let key = self.key(parts.take("key").ok_or("expected a `key` in each entry")?);
+        Ok((key, Seen { exists: Some(true), ..read(parts)? }))
     }
 }
 

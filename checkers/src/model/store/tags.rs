@@ -140,28 +140,21 @@ impl Tags {
         requests: &'a [Request],
         mut known: FxHashSet<(&'a Word, &'a Word)>,
     ) -> Result<(), Refusal> {
-        let answered = requests.iter().filter(|request| request.applied.is_some()).flat_map(Request::accesses);
-        let untagged = answered.filter(|one| one.change.leaves_value() && one.after.tag(tag).is_none());
-        let untagged: FxHashSet<&Word> = untagged.map(|one| &one.key).collect();
+        let untagged = keys_written_without(tag, requests);
 
         for (row, request) in requests.iter().enumerate() {
+            // A condition that failed does not show that its tag ever existed.
             let refused = if request.applied == Some(false) { request.conditions.len() } else { 0 };
             for (key, seen) in request.observations().skip(refused) {
                 let Some(word) = seen.tag(tag) else { continue };
-                if word.number() == Some(0) && !self.begin_at_zero || !known.insert((key, word)) {
+                let means_missing = word.number() == Some(0) && !self.begin_at_zero;
+                if means_missing || !known.insert((key, word)) {
                     continue;
                 }
 
                 // Any write could have had it, so the condition would test nothing.
                 if untagged.contains(key) {
-                    let name = tag.name();
-                    return Err((
-                        row,
-                        format!(
-                            "no answer shows which value has the {name} {}: record the `{name}` that writes or reads return",
-                            **word
-                        ),
-                    ));
+                    return Err((row, unknown_origin(tag, word)));
                 }
                 self.loose.entry((tag, key.clone())).or_default().push(word.clone());
             }
@@ -199,6 +192,17 @@ impl Tags {
             }
         }
     }
+}
+
+/// The keys of writes whose answers lack the tag.
+fn keys_written_without(tag: Tag, requests: &[Request]) -> FxHashSet<&Word> {
+    let answered = requests.iter().filter(|request| request.applied.is_some()).flat_map(Request::accesses);
+    answered.filter(|one| one.change.leaves_value() && one.after.tag(tag).is_none()).map(|one| &one.key).collect()
+}
+
+fn unknown_origin(tag: Tag, word: &Value) -> String {
+    let name = tag.name();
+    format!("no answer shows which value has the {name} {word}: record the `{name}` that writes or reads return")
 }
 
 /// The revision of a write is that of its keys.
