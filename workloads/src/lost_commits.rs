@@ -34,34 +34,20 @@ impl Commits {
         let finals = final_values(history, read_rounds::all(history));
         // The probes overwrite the registers, and with them the evidence.
         let unprobed = final_values(history, read_rounds::before_probes(history));
-        let writers: BTreeMap<_, _> =
+        let writers: Writers<'_> =
             committed(history).flat_map(|commit| steps(commit, "w").map(move |write| (write, commit))).collect();
+
         let mut commits = Commits::default();
-
         for commit in committed(history) {
-            let mut is_judged = false;
-            let mut loss = None;
-            for (function, finals) in [("append", &finals), ("w", &unprobed), ("w", &finals)] {
-                for (key, value) in steps(commit, function) {
-                    let Some(found) = finals.get(key).filter(|found| commit.completed() < found.round) else {
-                        continue;
-                    };
-                    let is_older = |other: &&Value| match writers.get(&(key, *other)) {
-                        Some(writer) => writer.completed() < commit.invoked(),
-                        None => **other == Value::Nil,
-                    };
+            let mut writes = read_back(commit, "append", &finals)
+                .chain(read_back(commit, "w", &unprobed))
+                .chain(read_back(commit, "w", &finals))
+                .peekable();
+            commits.acknowledged += u64::from(writes.peek().is_some());
 
-                    let is_lost =
-                        if function == "w" { found.values.iter().all(is_older) } else { !found.values.contains(value) };
-                    is_judged = true;
-                    loss = loss.or(is_lost.then_some((key, value, found.read)));
-                }
-            }
-
-            commits.acknowledged += u64::from(is_judged);
-            if let Some((key, value, read)) = loss {
+            if let Some(lost) = writes.find(|write| write.is_lost(commit, &writers)) {
                 commits.lost += 1;
-                commits.first_loss.get_or_insert_with(|| anomaly(commit, key, value, read));
+                commits.first_loss.get_or_insert_with(|| anomaly(commit, lost.key, lost.value, lost.found.read));
             }
         }
         commits
@@ -79,6 +65,43 @@ impl Commits {
             None => Verdict::Unknown(Undecided { reason: "no commit was read back in the end".to_owned() }),
         }
     }
+}
+
+/// The commit that wrote each key and value to a register.
+type Writers<'a> = BTreeMap<(&'a Value, &'a Value), Operation<'a>>;
+
+/// A write, with the final reads of its key.
+struct ReadBack<'a> {
+    is_append: bool,
+    key: &'a Value,
+    value: &'a Value,
+    found: &'a FinalValues<'a>,
+}
+
+impl ReadBack<'_> {
+    fn is_lost(&self, commit: Operation<'_>, writers: &Writers<'_>) -> bool {
+        if self.is_append {
+            return !self.found.values.contains(self.value);
+        }
+
+        // A concurrent or later write may have replaced the value of a register, so only older values prove a loss.
+        self.found.values.iter().all(|other| match writers.get(&(self.key, *other)) {
+            Some(writer) => writer.completed() < commit.invoked(),
+            None => **other == Value::Nil,
+        })
+    }
+}
+
+/// The writes of a commit with this function whose keys were read in a round after the commit.
+fn read_back<'a>(
+    commit: Operation<'a>,
+    function: &'static str,
+    finals: &'a BTreeMap<&'a Value, FinalValues<'a>>,
+) -> impl Iterator<Item = ReadBack<'a>> {
+    steps(commit, function).filter_map(move |(key, value)| {
+        let found = finals.get(key).filter(|found| commit.completed() < found.round)?;
+        Some(ReadBack { is_append: function == "append", key, value, found })
+    })
 }
 
 fn anomaly(commit: Operation<'_>, key: &Value, value: &Value, read: Operation<'_>) -> Anomaly {

@@ -51,45 +51,53 @@ pub(crate) type Ran<W> = (u32, <W as Workload>::Operation, Outcome<<W as Workloa
 /// Builds the history of operations that ran one after the other. The reads at its end are the reads of the final
 /// state.
 fn history<W: Workload>(ran: &[Ran<W>]) -> History {
-    let mut builder = HistoryBuilder::new();
     let is_read = |(_, operation, _): &Ran<W>| matches!(W::invocation(operation).function, "read" | "get");
     let last_look = ran.iter().rposition(|ran| !is_read(ran)).map_or(0, |last| last + 1);
-    for (at, (process, operation, outcome)) in ran.iter().enumerate() {
+
+    let mut builder = HistoryBuilder::new();
+    for (at, one) in ran.iter().enumerate() {
         if at == last_look {
-            let event = Event {
-                index: None,
-                time: None,
-                process: Process::Named("nemesis".to_owned()),
-                event_type: EventType::Info,
-                function: LAST_LOOK.to_owned(),
-                key: None,
-                value: Value::Nil,
-                error: None,
-            };
-            builder.push(event).expect("no other event of the nemesis is pending");
+            builder.push(start_of_final_reads()).expect("no other event of the nemesis is pending");
         }
-        let invocation = W::invocation(operation);
-        let mut push = |event_type, value: Value| {
-            let event = Event {
-                index: None,
-                time: Some(1_000_000 * at as u64),
-                process: Process::Client(*process),
-                event_type,
-                function: invocation.function.to_owned(),
-                key: invocation.key.clone(),
-                value,
-                error: None,
-            };
+        for event in events::<W>(one, 1_000_000 * at as u64) {
             builder.push(event).expect("no process does two things at once");
-        };
-        push(EventType::Invoke, invocation.value.clone());
-        match outcome {
-            Outcome::Ok(value) => push(EventType::Ok, W::completion(operation, value)),
-            Outcome::Fail(_) => push(EventType::Fail, invocation.value.clone()),
-            Outcome::Info(_) => push(EventType::Info, invocation.value.clone()),
         }
     }
     builder.finish()
+}
+
+fn start_of_final_reads() -> Event {
+    Event {
+        index: None,
+        time: None,
+        process: Process::Named("nemesis".to_owned()),
+        event_type: EventType::Info,
+        function: LAST_LOOK.to_owned(),
+        key: None,
+        value: Value::Nil,
+        error: None,
+    }
+}
+
+/// The invocation and the completion of an operation.
+fn events<W: Workload>((process, operation, outcome): &Ran<W>, time: u64) -> [Event; 2] {
+    let invocation = W::invocation(operation);
+    let completion = match outcome {
+        Outcome::Ok(value) => (EventType::Ok, W::completion(operation, value)),
+        Outcome::Fail(_) => (EventType::Fail, invocation.value.clone()),
+        Outcome::Info(_) => (EventType::Info, invocation.value.clone()),
+    };
+
+    [(EventType::Invoke, invocation.value.clone()), completion].map(|(event_type, value)| Event {
+        index: None,
+        time: Some(time),
+        process: Process::Client(*process),
+        event_type,
+        function: invocation.function.to_owned(),
+        key: invocation.key.clone(),
+        value,
+        error: None,
+    })
 }
 
 /// The result of a workload's checks.

@@ -178,35 +178,52 @@ fn check_all(arguments: &CheckArguments, options: &CheckOptions, json: bool) -> 
         arguments.files.clone()
     };
 
-    let mut worst = Status::Held;
-    let mut recordings = Vec::new();
-    let judge = |file: &PathBuf| (file.display().to_string(), printout(arguments, options, file, json));
-    let mut show = |(file, printout): (String, Result<Printout, CliError>)| match printout {
-        Ok(Printout { status, text, recording }) => {
-            print(text);
-            recordings.extend(recording);
-            worst = graver(worst, status);
-        }
-        Err(CliError(trouble)) => {
-            if json {
-                print(json!({"schema": "shakedown/verdict/1", "file": file, "error": trouble}));
-            }
-            print_error(&trouble);
-            worst = Status::Bad;
-        }
-    };
+    let mut printer = Printer { json, worst: Status::Held, recordings: Vec::new() };
     match arguments.files_at_once() {
-        1 => files.iter().map(judge).for_each(show),
-        at_once => parallel::for_each(at_once, files.iter(), judge, |result| {
-            show(result);
-            ControlFlow::Continue(())
-        }),
+        1 => files.iter().for_each(|file| printer.print(file, printout(arguments, options, file, json))),
+        at_once => parallel::for_each(
+            at_once,
+            files.iter(),
+            |file| (file, printout(arguments, options, file, json)),
+            |(file, printout)| {
+                printer.print(file, printout);
+                ControlFlow::Continue(())
+            },
+        ),
     }
 
-    if let Some(note) = clients::of_one_history(&recordings) {
+    if let Some(note) = clients::of_one_history(&printer.recordings) {
         warn(format_args!("note: {note}"));
     }
-    worst
+    printer.worst
+}
+
+/// Prints the result of each file, and keeps what concerns all files together.
+struct Printer {
+    json: bool,
+    worst: Status,
+    recordings: Vec<Recording>,
+}
+
+impl Printer {
+    fn print(&mut self, file: &Path, printout: Result<Printout, CliError>) {
+        match printout {
+            Ok(Printout { status, text, recording }) => {
+                print(text);
+                self.recordings.extend(recording);
+                self.worst = graver(self.worst, status);
+            }
+            Err(CliError(trouble)) => {
+                if self.json {
+                    print(
+                        json!({"schema": "shakedown/verdict/1", "file": file.display().to_string(), "error": trouble}),
+                    );
+                }
+                print_error(&trouble);
+                self.worst = Status::Bad;
+            }
+        }
+    }
 }
 
 /// The status and text of a result, without its history.

@@ -234,19 +234,25 @@ fn needed_example<'a>(report: &'a Report<'_>) -> Option<&'a String> {
     needed.find_map(|guarantee| guarantee.example.as_ref()?.run.as_ref())
 }
 
-/// Checks that each needed guarantee applies to one of the systems. Any level of its kind of consistency does.
+/// Checks that each needed guarantee applies to one of the systems.
 fn need(options: &Options, contestants: &[Contestant<'_>]) -> Result<Vec<String>, CliError> {
     let known = contestants.iter().flat_map(|contestant| table::names(contestant.pairing.system()));
     let known: Vec<&str> = known.collect::<BTreeSet<_>>().into_iter().collect();
-    let levels = || known.iter().filter_map(|name| Level::from_name(name));
-    let is_of_known_kind = |level: &Level| levels().any(|known| known.is_transactional() == level.is_transactional());
-    let is_level = |name: &str| Level::ALL.into_iter().filter(is_of_known_kind).any(|level| level.name() == name);
 
-    let check = |name: &String| match known.contains(&name.trim()) || is_level(name.trim()) {
-        true => Ok(name.trim().to_owned()),
-        false => {
-            Err(CliError(format!("--need {name}: these systems have no such guarantee; {}", offered(name, &known))))
-        }
-    };
-    options.need.iter().map(check).collect()
+    if let Some(name) = options.need.iter().find(|name| !applies(name.trim(), &known)) {
+        let offer = offered(name, &known);
+        return Err(CliError(format!("--need {name}: these systems have no such guarantee; {offer}")));
+    }
+    Ok(options.need.iter().map(|name| name.trim().to_owned()).collect())
+}
+
+/// True for a known guarantee, and for any level of the same kind of consistency as a known level.
+fn applies(guarantee: &str, known: &[&str]) -> bool {
+    if known.contains(&guarantee) {
+        return true;
+    }
+
+    let Some(level) = Level::ALL.into_iter().find(|level| level.name() == guarantee) else { return false };
+    let mut known_levels = known.iter().filter_map(|name| Level::from_name(name));
+    known_levels.any(|known| known.is_transactional() == level.is_transactional())
 }

@@ -84,6 +84,50 @@ impl Examples {
     }
 }
 
+/// The threads set these at the end of each job, to keep further jobs from beginning. Jobs begin in order, so a further
+/// one would be discarded, and a run of programs takes seconds.
+#[derive(Default)]
+struct StopSignals {
+    telling_failures: AtomicUsize,
+    is_misconfigured: AtomicBool,
+}
+
+/// Counts the runs in the order of their jobs, and decides where the results end.
+#[derive(Default)]
+struct Progress {
+    failures: usize,
+    aborted: usize,
+    /// The number of jobs that may still follow enough failures, in search of a telling one.
+    further_runs: usize,
+    is_hopeless: bool,
+}
+
+impl Progress {
+    fn count(&mut self, judged: &JudgedRun, is_telling: bool) {
+        self.failures += usize::from(judged.record.effect() == VerdictWord::Invalid);
+        if is_telling {
+            self.further_runs = 0;
+        }
+
+        self.aborted += usize::from(judged.record.abort_reason().is_some());
+        self.is_hopeless |= self.aborted >= MAX_ABORTED || is_aborted_before_faults(judged);
+    }
+
+    fn end_job(&mut self, stop_after: Option<usize>) -> ControlFlow<()> {
+        if self.is_hopeless || stop_after == Some(0) {
+            return ControlFlow::Break(());
+        }
+
+        if stop_after.is_some_and(|enough| self.failures >= enough) {
+            if self.further_runs == 0 {
+                return ControlFlow::Break(());
+            }
+            self.further_runs -= 1;
+        }
+        ControlFlow::Continue(())
+    }
+}
+
 impl Campaign<'_> {
     /// Runs the jobs. `finished` receives each run in the order of the jobs, with the error if its files could not be
     /// written. Such an error does not stop the campaign.
@@ -109,58 +153,48 @@ impl Campaign<'_> {
         traces: Option<&Path>,
         mut finished: impl FnMut(JudgedRun, Option<WriteError>),
     ) {
-        let is_interrupted = || self.interrupted.load(Ordering::Relaxed);
-        // Jobs begin in order, so a further one would be discarded. A run of programs takes seconds.
-        let found = AtomicUsize::new(0);
-        let has_enough = || self.stop_after.is_some_and(|enough| found.load(Ordering::Relaxed) >= enough.max(1));
-        let is_misconfigured = AtomicBool::new(false);
-        let is_over = || is_interrupted() || has_enough() || is_misconfigured.load(Ordering::Relaxed);
-        let waiting = jobs.iter().take_while(|_| !is_over());
+        let signals = StopSignals::default();
+        let waiting = jobs.iter().take_while(|_| !self.should_stop(&signals));
         let mut examples = Examples::default();
-        let mut failures = 0;
-        let mut aborted = 0;
-        let mut further_runs = harm::FURTHER_RUNS;
+        let mut progress = Progress { further_runs: harm::FURTHER_RUNS, ..Progress::default() };
 
         parallel::for_each(
             self.threads,
             waiting,
             |job| {
                 let runs = self.runs_of(job, job.seed == jobs[0].seed, traces);
-                found.fetch_add(runs.iter().filter(|run| self.is_telling(&run.record)).count(), Ordering::Relaxed);
-                is_misconfigured.fetch_or(is_aborted_before_faults(&runs[0]), Ordering::Relaxed);
+                self.signal(&runs, &signals);
                 (job, runs)
             },
             |(job, runs)| {
-                let mut is_hopeless = false;
                 for mut judged in runs {
-                    let is_aborted = judged.record.abort_reason().is_some();
-                    let keep = examples.admit(&judged.record) || job.keep || is_aborted;
-                    let unwritten = match self.out {
-                        Some(out) if keep => judged.save(out, self.replay).err(),
-                        _ => None,
-                    };
-
-                    failures += usize::from(judged.record.effect() == VerdictWord::Invalid);
-                    if self.is_telling(&judged.record) {
-                        further_runs = 0;
-                    }
-                    aborted += usize::from(is_aborted);
-                    is_hopeless |= is_aborted && aborted >= MAX_ABORTED || is_aborted_before_faults(&judged);
+                    let unwritten = self.save_if_kept(job, &mut judged, &mut examples).err();
+                    progress.count(&judged, self.is_telling(&judged.record));
                     finished(judged, unwritten);
                 }
-
-                match self.stop_after {
-                    _ if is_hopeless => ControlFlow::Break(()),
-                    Some(0) => ControlFlow::Break(()),
-                    Some(enough) if failures >= enough && further_runs == 0 => ControlFlow::Break(()),
-                    Some(enough) if failures >= enough => {
-                        further_runs -= 1;
-                        ControlFlow::Continue(())
-                    }
-                    _ => ControlFlow::Continue(()),
-                }
+                progress.end_job(self.stop_after)
             },
         );
+    }
+
+    fn signal(&self, runs_of_job: &[JudgedRun], signals: &StopSignals) {
+        let telling = runs_of_job.iter().filter(|run| self.is_telling(&run.record)).count();
+        signals.telling_failures.fetch_add(telling, Ordering::Relaxed);
+        signals.is_misconfigured.fetch_or(is_aborted_before_faults(&runs_of_job[0]), Ordering::Relaxed);
+    }
+
+    fn should_stop(&self, signals: &StopSignals) -> bool {
+        self.interrupted.load(Ordering::Relaxed)
+            || self.stop_after.is_some_and(|enough| signals.telling_failures.load(Ordering::Relaxed) >= enough.max(1))
+            || signals.is_misconfigured.load(Ordering::Relaxed)
+    }
+
+    fn save_if_kept(&self, job: &Job<'_>, judged: &mut JudgedRun, examples: &mut Examples) -> Result<(), WriteError> {
+        let is_kept = examples.admit(&judged.record) || job.keep || judged.record.abort_reason().is_some();
+        if is_kept && let Some(out) = self.out {
+            judged.save(out, self.replay)?;
+        }
+        Ok(())
     }
 
     /// True for a failure that a later one would not improve on.

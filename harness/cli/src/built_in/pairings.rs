@@ -44,22 +44,11 @@ pub fn modes_of_defects() -> Vec<&'static str> {
 
 /// Lists each built-in system with each workload that it serves.
 pub fn pairings() -> Vec<Box<dyn Pairing>> {
-    let all = |_: &ModeInfo| true;
-    // Sequential consistency can always be decided if each value is written only once. Workloads that write values
-    // several times leave out the modes that claim it, since their verdicts could stay undecided.
-    let decided = |mode: &ModeInfo| !mode.claims.contains(&Claim::Level(Level::Sequential));
-    // Only workloads that count writes can judge `writes-kept`. The set workload judges it, `eventual` and
-    // `linearizable`, but no level in between.
-    let keeps = |claim: &Claim| *claim == Claim::Rule(WRITES_KEPT);
-    let of_registers = move |mode: &ModeInfo| !mode.claims.iter().any(keeps);
-    let converges = |claim: &Claim| *claim == Claim::Level(Level::Eventual);
-    let of_sets = move |mode: &ModeInfo| mode.claims.iter().all(|claim| keeps(claim) || converges(claim));
-    let only_converges = |mode: &ModeInfo| mode.claims == [Claim::Level(Level::Eventual)];
     vec![
         pair_in::<RaftKv, _>(Kv::default(), all),
-        pair_in::<RaftKv, _>(Kv::register(), decided),
-        pair_in::<RaftKv, _>(Append::default(), decided),
-        pair_in::<RaftKv, _>(Set, decided),
+        pair_in::<RaftKv, _>(Kv::register(), is_decidable),
+        pair_in::<RaftKv, _>(Append::default(), is_decidable),
+        pair_in::<RaftKv, _>(Set, is_decidable),
         pair_in::<RaftKv, _>(Bank::default(), all),
         pair_in::<RaftKv, _>(Registers::default(), all),
         pair_in::<PaxosKv, _>(Kv::default(), all),
@@ -75,23 +64,20 @@ pub fn pairings() -> Vec<Box<dyn Pairing>> {
         pair_in::<BftKv, _>(Bank::default(), all),
         pair_in::<BftKv, _>(Registers::default(), all),
         pair_in::<PrimaryReplica, _>(Kv::default(), all),
-        pair_in::<PrimaryReplica, _>(Kv::register(), decided),
-        pair_in::<PrimaryReplica, _>(Append::default(), decided),
-        pair_in::<PrimaryReplica, _>(Set, decided),
+        pair_in::<PrimaryReplica, _>(Kv::register(), is_decidable),
+        pair_in::<PrimaryReplica, _>(Append::default(), is_decidable),
+        pair_in::<PrimaryReplica, _>(Set, is_decidable),
         pair_in::<PrimaryReplica, _>(Bank::default(), all),
         pair_in::<PrimaryReplica, _>(Registers::default(), all),
-        pair_in::<QuorumCache, _>(Registers::default(), of_registers),
+        pair_in::<QuorumCache, _>(Registers::default(), suits_registers),
         pair_in::<QuorumCache, _>(Registers::with_deletes(), |mode| mode.name == "abd" || only_converges(mode)),
         pair_in::<QuorumCache, _>(Kv::default(), |mode| mode.name == "abd"),
-        // The final reads cover some parts of the comment threads too rarely to judge eventual consistency.
-        pair_in::<QuorumCache, _>(Comments::default(), move |mode| {
-            of_registers(mode) && !mode.claims.iter().any(converges)
-        }),
+        pair_in::<QuorumCache, _>(Comments::default(), suits_comments),
         // Carts merged from siblings bring back removed items (Dynamo §4.4), and counters cannot be merged from
         // siblings.
         pair_in::<QuorumCache, _>(Cart::default(), |mode| mode.name == "crdt" || only_converges(mode)),
         pair_in::<QuorumCache, _>(Counter::default(), |mode| mode.name == "crdt" || only_converges(mode)),
-        pair_in::<QuorumCache, _>(Set, of_sets),
+        pair_in::<QuorumCache, _>(Set, suits_sets),
         // The first workload serves all modes, so that comparisons can count the elements that each mode loses.
         pair_in::<MultiPrimary, _>(Set, all),
         pair_in::<MultiPrimary, _>(Counter::default(), all),
@@ -113,6 +99,35 @@ pub fn pairings() -> Vec<Box<dyn Pairing>> {
         pair_in::<LockService, _>(Set, all),
         pair_in::<Clocks, _>(Registers::default(), all),
     ]
+}
+
+fn all(_: &ModeInfo) -> bool {
+    true
+}
+
+/// Sequential consistency can always be decided if each value is written only once. Workloads that write values several
+/// times leave out the modes that claim it, since their verdicts could stay undecided.
+fn is_decidable(mode: &ModeInfo) -> bool {
+    !mode.claims.contains(&Claim::Level(Level::Sequential))
+}
+
+/// Only workloads that count writes can judge `writes-kept`.
+fn suits_registers(mode: &ModeInfo) -> bool {
+    !mode.claims.contains(&Claim::Rule(WRITES_KEPT))
+}
+
+/// The final reads cover some parts of the comment threads too rarely to judge eventual consistency.
+fn suits_comments(mode: &ModeInfo) -> bool {
+    suits_registers(mode) && !mode.claims.contains(&Claim::Level(Level::Eventual))
+}
+
+/// The set workload judges `writes-kept`, `eventual` and `linearizable`, but no level in between.
+fn suits_sets(mode: &ModeInfo) -> bool {
+    mode.claims.iter().all(|claim| [Claim::Rule(WRITES_KEPT), Claim::Level(Level::Eventual)].contains(claim))
+}
+
+fn only_converges(mode: &ModeInfo) -> bool {
+    mode.claims == [Claim::Level(Level::Eventual)]
 }
 
 /// Modes with a guarantee that a few seeds under all faults do not exercise: the system, the mode, and a fault that does.

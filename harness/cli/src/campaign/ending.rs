@@ -145,25 +145,31 @@ impl Ending<'_> {
 
     /// Returns a run for each cause of failure, the shrunk one if there is one. Undecided runs come last.
     fn failures(&self) -> Vec<RunRecord> {
-        let reduction = |run: &RunRecord| {
-            self.smaller.iter().find(|smaller| smaller.shrunk.as_ref().is_some_and(|shrunk| shrunk.from == run.run))
-        };
         let mut causes = Vec::new();
         let mut failures = Vec::new();
-        for verdict in [VerdictWord::Invalid, VerdictWord::Unknown] {
-            let runs = || self.runs.listed().iter().filter(|run| run.effect() == verdict);
-            for run in runs() {
-                let this = cause(run);
-                if causes.contains(&this) || harm::is_superseded(run, self.runs.listed()) {
-                    continue;
-                }
-                // After `merge`, the reduced run need not be the first of its cause.
-                let reduced = runs().find_map(|other| reduction(other).filter(|_| cause(other) == this));
-                failures.push(reduced.unwrap_or(run).clone());
-                causes.push(this);
+        for run in self.with_effect(VerdictWord::Invalid).chain(self.with_effect(VerdictWord::Unknown)) {
+            let cause = cause(run);
+            if causes.contains(&cause) || harm::is_superseded(run, self.runs.listed()) {
+                continue;
             }
+
+            failures.push(self.reduction(&cause, run.effect()).unwrap_or(run).clone());
+            causes.push(cause);
         }
         failures
+    }
+
+    fn with_effect(&self, effect: VerdictWord) -> impl Iterator<Item = &RunRecord> {
+        self.runs.listed().iter().filter(move |run| run.effect() == effect)
+    }
+
+    /// A shrunk run with this cause. After `merge`, its original need not be the first run of the cause.
+    fn reduction(&self, wanted_cause: &str, effect: VerdictWord) -> Option<&RunRecord> {
+        self.with_effect(effect).find_map(|run| {
+            let reduced =
+                self.smaller.iter().find(|one| one.shrunk.as_ref().is_some_and(|shrunk| shrunk.from == run.run))?;
+            (cause(run) == wanted_cause).then_some(reduced)
+        })
     }
 
     fn write(&self, out: &Path, summary: &Summary<'_>, reports: &Reports<'_>, gaps: &Gaps) -> Result<(), CliError> {

@@ -55,7 +55,7 @@ pub(crate) struct HuntArguments {
     /// Compare with baseline testers: `no-faults`, `links-alone`, `uniform` (all kinds at random times) and
     /// `on-and-off` (a few faults switched on and off). Without a list: all four
     #[arg(long, value_delimiter = ',', value_name = "LIST", num_args = 0..=1, require_equals = true)]
-    #[arg(default_missing_value = "no-faults,links-alone,uniform,on-and-off", value_parser = BASELINES.map(|(name, ..)| name))]
+    #[arg(default_missing_value = "no-faults,links-alone,uniform,on-and-off", value_parser = BASELINES.map(|tester| tester.name))]
     baselines: Vec<String>,
     /// Number of searches for each defect, each with other seeds
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
@@ -71,12 +71,18 @@ pub(crate) struct HuntArguments {
 /// The schema of [`Hunted`].
 const HUNT_SCHEMA: &str = "shakedown/hunt/1";
 
-/// Baseline testers: name, kinds of faults, and the schedule of the faults.
-const BASELINES: [(&str, &str, FaultSchedule); 4] = [
-    ("no-faults", "none", FaultSchedule::Bursts),
-    ("links-alone", "partition,one-way,loss,delay", FaultSchedule::Uniform),
-    ("uniform", "all", FaultSchedule::Uniform),
-    ("on-and-off", "partition,kill,pause,clock-jump", FaultSchedule::OnAndOff),
+struct Tester<'a> {
+    name: &'a str,
+    /// In the format of `--faults`.
+    faults: &'a str,
+    schedule: FaultSchedule,
+}
+
+const BASELINES: [Tester<'static>; 4] = [
+    Tester { name: "no-faults", faults: "none", schedule: FaultSchedule::Bursts },
+    Tester { name: "links-alone", faults: "partition,one-way,loss,delay", schedule: FaultSchedule::Uniform },
+    Tester { name: "uniform", faults: "all", schedule: FaultSchedule::Uniform },
+    Tester { name: "on-and-off", faults: "partition,kill,pause,clock-jump", schedule: FaultSchedule::OnAndOff },
 ];
 
 /// The cost of finding one defect.
@@ -116,40 +122,25 @@ struct Hunted {
 
 pub(crate) fn hunt(arguments: &HuntArguments, json: bool) -> Result<Status, CliError> {
     if !arguments.score.is_empty() {
-        let mut all = Vec::new();
-        for file in &arguments.score {
-            all.extend(read(file)?);
-        }
-        print(table(&all));
+        let by_file: Vec<Vec<Hunted>> = arguments.score.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
+        print(table(&by_file.concat()));
         return Ok(Status::Held);
     }
+
     let pairings = pairings_with(&modes_of_defects())?;
     let wanted = defects(arguments, &pairings)?;
     let stop_ms = simulated_time(&arguments.time)?;
+
     let mut all = Vec::new();
-    let is_wanted = |(name, ..): &(&str, &str, FaultSchedule)| arguments.baselines.iter().any(|wanted| wanted == name);
-    let ours = arguments.faults.iter().map(|faults| (&**faults, &**faults, FaultSchedule::Bursts));
-    for (tester, kinds, schedule) in ours.chain(BASELINES.into_iter().filter(is_wanted)) {
+    for tester in testers(arguments) {
         for (system, defect) in &wanted {
-            let serving: Vec<&dyn Pairing> = pairings
-                .iter()
-                .map(|pairing| &**pairing)
-                .filter(|pairing| pairing.system().name == *system && pairing.system().mode(defect.mode).is_some())
-                .collect();
-            let Some(first) = serving.first().map(|pairing| pairing.system()) else { continue };
-            let Some(mode) = first.mode(defect.mode) else { continue };
-            let scenario = Scenario {
-                defect: Some(defect.name.to_owned()),
-                nodes: nodes_for_defect(defect.name),
-                stop_ms,
-                faults: faults(kinds, serving[0], mode, Refused::Ignored)?,
-                weather: schedule,
-                ..Scenario::new(system, defect.mode)
-            }
-            .with_rollout(Rollout::needed_for(defect.name, first));
+            let serving = pairings_of_mode(&pairings, system, defect.mode);
+            let Some(first) = serving.first() else { continue };
+            let scenario = scenario(*first, defect, &tester, stop_ms)?;
+
             for nth in 0..u64::from(arguments.repeats) {
-                let first = arguments.seed + nth * MAX_RUNS;
-                let hunted = look_for(&serving, &scenario, *defect, tester, first, arguments);
+                let first_seed = arguments.seed + nth * MAX_RUNS;
+                let hunted = look_for(&serving, &scenario, *defect, tester.name, first_seed, arguments);
                 if json {
                     print(serde_json::to_string(&hunted)?);
                 }
@@ -157,10 +148,42 @@ pub(crate) fn hunt(arguments: &HuntArguments, json: bool) -> Result<Status, CliE
             }
         }
     }
+
     if !json {
         print(table(&all));
     }
     Ok(Status::Held)
+}
+
+/// Shakedown with each list of faults, and then the requested baselines.
+fn testers(arguments: &HuntArguments) -> impl Iterator<Item = Tester<'_>> {
+    let ours = arguments.faults.iter().map(|faults| Tester { name: faults, faults, schedule: FaultSchedule::Bursts });
+    ours.chain(BASELINES.into_iter().filter(|baseline| arguments.baselines.iter().any(|name| name == baseline.name)))
+}
+
+fn pairings_of_mode<'a>(pairings: &'a [Box<dyn Pairing>], system: &str, mode: &str) -> Vec<&'a dyn Pairing> {
+    let all = pairings.iter().map(|pairing| &**pairing);
+    all.filter(|pairing| pairing.system().name == system && pairing.system().mode(mode).is_some()).collect()
+}
+
+fn scenario(
+    pairing: &dyn Pairing,
+    defect: &DefectInfo,
+    tester: &Tester<'_>,
+    stop_ms: u64,
+) -> Result<Scenario, CliError> {
+    let system = pairing.system();
+    let mode = system.mode(defect.mode).expect("the pairing was chosen for this mode");
+
+    let scenario = Scenario {
+        defect: Some(defect.name.to_owned()),
+        nodes: nodes_for_defect(defect.name),
+        stop_ms,
+        faults: faults(tester.faults, pairing, mode, Refused::Ignored)?,
+        weather: tester.schedule,
+        ..Scenario::new(&system.name, defect.mode)
+    };
+    Ok(scenario.with_rollout(Rollout::needed_for(defect.name, system)))
 }
 
 /// The requested defects, each with its system.

@@ -135,44 +135,31 @@ fn run(
 ) -> Result<VerdictWord, CliError> {
     let count = (seeds.end - seeds.start) as usize;
     let first = seeds.start;
-    let one = |seed| -> Result<(Tested, PathBuf), CliError> {
+    let threads = arguments.jobs.map_or(2 * parallel::cores(), |jobs| jobs as usize).min(count);
+    let run_seed = |seed| -> Result<SavedTest, CliError> {
         let mut tested = test.test(test.plan(format!("{time}-{seed}"), seed))?;
         tested.run.verify_repetition(test, seed == first);
-        let folder = tested.save(&arguments.out)?;
-        Ok((tested, folder))
+        Ok(SavedTest { folder: tested.save(&arguments.out)?, tested })
     };
-    let severity = |result: &Result<(Tested, PathBuf), CliError>| match result {
-        Ok((Tested { run, .. }, _)) => (run.record.abort_reason().is_some(), run.record.verdict),
-        Err(_) => (true, VerdictWord::Invalid),
-    };
-    let (mut worst, mut passed) = (None, 0);
+
+    let mut worst = None;
+    let mut passed = 0;
     let mut evidence = Evidence::default();
-    parallel::for_each(
-        arguments.jobs.map_or(2 * parallel::cores(), |jobs| jobs as usize).min(count),
-        seeds,
-        one,
-        |result| {
-            let (is_aborted, verdict) = severity(&result);
-            passed += usize::from(verdict == VerdictWord::Valid);
-            if let Ok((tested, _)) = &result {
-                evidence.add(&tested.run.record);
-            }
-            match result.as_ref().map(|(tested, _)| &tested.run.record) {
-                Ok(record) if json => print(serde_json::json!(record)),
-                Ok(record) if count > 1 => print(format_args!(
-                    "seed {}: {}",
-                    record.seed,
-                    if is_aborted { "error" } else { verdict.heading() }
-                )),
-                _ => {}
-            }
-            if worst.as_ref().is_none_or(|worst| severity(worst) < (is_aborted, verdict)) {
-                worst = Some(result);
-            }
-            if is_aborted { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        },
-    );
-    let (tested, folder) = worst.ok_or("there are no seeds")??;
+    parallel::for_each(threads, seeds, run_seed, |result| {
+        let severity = Severity::new(&result);
+        passed += usize::from(severity.verdict == VerdictWord::Valid);
+        if let Ok(SavedTest { tested, .. }) = &result {
+            evidence.add(&tested.run.record);
+            print_progress(&tested.run.record, count, json);
+        }
+
+        if worst.as_ref().is_none_or(|worst| Severity::new(worst) < severity) {
+            worst = Some(result);
+        }
+        if severity.is_aborted { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    });
+
+    let SavedTest { tested, folder } = worst.ok_or("there are no seeds")??;
     link_latest(&folder)?;
 
     let mistake = tested.run.record.abort_reason();
@@ -185,10 +172,42 @@ fn run(
     }
 
     if !json {
-        (count > 1).then(|| print(format_args!("{passed} of {count} seeds passed\n")));
+        if count > 1 {
+            print(format_args!("{passed} of {count} seeds passed\n"));
+        }
         report(&tested, &evidence, &arguments.out.join("latest"));
     }
     Ok(tested.run.record.verdict)
+}
+
+struct SavedTest {
+    tested: Tested,
+    folder: PathBuf,
+}
+
+/// The order of the fields makes an aborted test worse than any verdict.
+#[derive(PartialEq, PartialOrd)]
+struct Severity {
+    is_aborted: bool,
+    verdict: VerdictWord,
+}
+
+impl Severity {
+    fn new(result: &Result<SavedTest, CliError>) -> Severity {
+        match result.as_ref().map(|saved| &saved.tested.run.record) {
+            Ok(record) => Severity { is_aborted: record.abort_reason().is_some(), verdict: record.verdict },
+            Err(_) => Severity { is_aborted: true, verdict: VerdictWord::Invalid },
+        }
+    }
+}
+
+fn print_progress(record: &RunRecord, seed_count: usize, json: bool) {
+    if json {
+        print(serde_json::json!(record));
+    } else if seed_count > 1 {
+        let result = if record.abort_reason().is_some() { "error" } else { record.verdict.heading() };
+        print(format_args!("seed {}: {result}", record.seed));
+    }
 }
 
 /// The outcomes and the faults of a test that did not pass.

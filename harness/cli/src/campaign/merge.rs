@@ -162,35 +162,44 @@ fn read_part(folder: &Path) -> Result<Option<Journal>, CliError> {
 /// Copies the directories that a single machine would have kept, and a reduction of each cause if a part has one. Returns
 /// the shrunk runs.
 fn copy_runs(parts: &[Journal], runs: &[RunRecord], out: &Path) -> Result<Vec<RunRecord>, CliError> {
-    let copy = |kept: &RunRecord, name: &str| {
-        directory::copy_as(Path::new(kept.directory.as_deref().unwrap_or_default()), out, name)
-    };
-    let mut causes: BTreeMap<String, usize> = BTreeMap::new();
+    let mut failures_by_cause: BTreeMap<String, usize> = BTreeMap::new();
     let mut reduced_causes = BTreeSet::new();
     let mut smaller = Vec::new();
     for run in runs {
-        let of_cause = causes.entry(cause(run)).or_default();
-        *of_cause += usize::from(run.verdict != VerdictWord::Valid);
-        let is_surplus = run.verdict != VerdictWord::Valid && *of_cause > KEPT_PER_CAUSE;
+        let has_failed = run.verdict != VerdictWord::Valid;
+        let failures = failures_by_cause.entry(cause(run)).or_default();
+        *failures += usize::from(has_failed);
+
+        // A surplus run is copied only if it brings the first reduction of its cause.
+        let is_surplus = has_failed && *failures > KEPT_PER_CAUSE;
         if is_surplus && reduced_causes.contains(&cause(run)) {
             continue;
         }
-        let is_same = |kept: &RunRecord| kept.events_hash == run.events_hash;
-        let Some(kept) = parts.iter().find_map(|part| directory::find(&part.folder, &run.run, is_same)) else {
-            continue;
-        };
-        match directory::reduction_of(&kept) {
-            Some(reduced) => {
-                let (original, here) =
-                    (copy(&kept, &run.run)?, copy(&reduced, &shakedown_results::record::reduced_name(&run.run))?);
-                warn_if_unlinked(directory::link_reduction(&original, &here));
-                let (directory, replay) = (Some(here.display().to_string()), campaign::replay(&here));
-                smaller.push(RunRecord { directory, replay, ..reduced });
-                reduced_causes.insert(cause(run));
-            }
-            None if is_surplus => {}
-            None => _ = copy(&kept, &run.run)?,
+
+        let Some(kept) = find_kept(parts, run) else { continue };
+        if let Some(reduced) = directory::reduction_of(&kept) {
+            smaller.push(copy_with_reduction(&kept, reduced, &run.run, out)?);
+            reduced_causes.insert(cause(run));
+        } else if !is_surplus {
+            copy_directory(&kept, &run.run, out)?;
         }
     }
     Ok(smaller)
+}
+
+fn find_kept(parts: &[Journal], run: &RunRecord) -> Option<RunRecord> {
+    parts.iter().find_map(|part| directory::find(&part.folder, &run.run, |kept| kept.events_hash == run.events_hash))
+}
+
+/// Returns the record of the reduction in its new directory.
+fn copy_with_reduction(kept: &RunRecord, reduced: RunRecord, name: &str, out: &Path) -> Result<RunRecord, CliError> {
+    let original = copy_directory(kept, name, out)?;
+    let reduction = copy_directory(&reduced, &shakedown_results::record::reduced_name(name), out)?;
+    warn_if_unlinked(directory::link_reduction(&original, &reduction));
+
+    Ok(RunRecord { directory: Some(reduction.display().to_string()), replay: campaign::replay(&reduction), ..reduced })
+}
+
+fn copy_directory(kept: &RunRecord, name: &str, out: &Path) -> Result<PathBuf, CliError> {
+    Ok(directory::copy_as(Path::new(kept.directory.as_deref().unwrap_or_default()), out, name)?)
 }

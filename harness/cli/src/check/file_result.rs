@@ -219,26 +219,7 @@ impl FileResult {
         let history = &self.checked.history;
         let common = common_name_in(&judge::proved(anomaly, "", true, history), history);
         let mut lines = vec![terminal::named_anomaly(history, anomaly, &names.join(", "), common)];
-        let proof = || anomaly.proof.iter().map(|id| history.operation(*id));
-        let (Some(from), Some(to)) = (proof().map(|one| one.invoked()).min(), proof().map(|one| one.completed()).max())
-        else {
-            return lines;
-        };
-        let faults = nemesis::faults(history);
-        let begun = || faults.iter().filter(|fault| fault.events().0 < to);
-        let during: Vec<_> = begun().filter(|fault| fault.events().1 > from).collect();
-        let last = |label, shown: &[&RecordedFault<'_>]| {
-            let left_out = shown.len().saturating_sub(FAULTS);
-            let words: Vec<String> = shown[left_out..].iter().map(|fault| fault.words(history)).collect();
-            let more = if left_out > 0 { format!("; and {left_out} earlier") } else { String::new() };
-            terminal::wrapped(&format!("{label} {}{more}", words.join("; ")))
-        };
-        match begun().max_by_key(|fault| fault.events().1) {
-            Some(_) if !during.is_empty() => lines.push(last("meanwhile:", &during)),
-            Some(before) => lines.push(last("after", &[before])),
-            None if !faults.is_empty() => lines.push(terminal::wrapped("before the first fault")),
-            None => {}
-        }
+        lines.extend(faults_around(anomaly, history).map(|sentence| terminal::wrapped(&sentence)));
         lines
     }
 
@@ -282,6 +263,36 @@ impl FileResult {
             lines.push(terminal::wrapped(&format!("{}: undecided: {reason}", level.name())));
         }
     }
+}
+
+/// Names the faults during the proof of an anomaly, or else the last one before it.
+fn faults_around(anomaly: &Anomaly, history: &History) -> Option<String> {
+    let from = anomaly.proof.iter().map(|id| history.operation(*id).invoked()).min()?;
+    let to = anomaly.proof.iter().map(|id| history.operation(*id).completed()).max()?;
+    let faults = nemesis::faults(history);
+    if faults.is_empty() {
+        return None;
+    }
+
+    let begun = faults.iter().filter(|fault| fault.events().0 < to);
+    let during: Vec<_> = begun.clone().filter(|fault| fault.events().1 > from).collect();
+    if !during.is_empty() {
+        return Some(format!("meanwhile: {}", latest_faults(&during, history)));
+    }
+
+    Some(match begun.max_by_key(|fault| fault.events().1) {
+        Some(last) => format!("after {}", last.words(history)),
+        None => "before the first fault".to_owned(),
+    })
+}
+
+fn latest_faults(faults: &[&RecordedFault<'_>], history: &History) -> String {
+    let left_out = faults.len().saturating_sub(FAULTS);
+    let mut words: Vec<String> = faults[left_out..].iter().map(|fault| fault.words(history)).collect();
+    if left_out > 0 {
+        words.push(format!("and {left_out} earlier"));
+    }
+    words.join("; ")
 }
 
 fn names_of(levels: &[Level]) -> String {

@@ -52,52 +52,66 @@ fn initial_as_understood(history: &History, question: &Question) -> Option<Strin
 
 fn causes(history: &History, question: &Question, answer: &Answer, budget: &Budget) -> Vec<String> {
     let anomalies = answer.verdict().anomalies();
-    let shown = || anomalies.iter().flat_map(|anomaly| anomaly.operations()).map(|id| history.operation(id));
-    let mut hints = Vec::new();
     if anomalies.is_empty() {
-        return hints;
+        return Vec::new();
     }
-    let is_valid = |history: &History, question: &Question| {
-        check(history, question, budget).is_ok_and(|again| *again.verdict() == Verdict::Valid)
-    };
-    let doubtful = shown().find_map(|operation| {
-        let error = operation.error().filter(|_| operation.outcome() == Outcome::Fail)?.to_string();
-        leaves_open(&error).then_some((operation, error))
-    });
-    if doubtful.is_none()
-        && history.len() <= SHORT
-        && question.initial.as_ref().is_none_or(|initial| *initial == Value::Nil)
-    {
-        // The option is tried as it will be understood when it is typed.
-        // Reads of nil may then go unjudged, which could hide a lost write.
-        let works = |initial: &Value| {
-            let question = question.starting_at(spelled(&parse_value(&typed(initial)), history));
-            let again = check(history, &question, budget);
-            again.is_ok_and(|again| *again.verdict() == Verdict::Valid && again.unrecorded_reads() == 0)
-        };
-        if let Some(initial) = beginnings(history, question).into_iter().find(works) {
-            let typed = quoted(&typed(&initial));
-            hints.push(format!("the history is valid if the initial value is {initial}: --initial {typed}"));
-        }
+
+    let shown = || anomalies.iter().flat_map(|anomaly| anomaly.operations()).map(|id| history.operation(id));
+    let doubtful_failure = shown().find_map(doubtful_failure_hint);
+
+    // The other hints check the history again.
+    let is_short = history.len() <= SHORT;
+    let mut hints = Vec::new();
+    if is_short && doubtful_failure.is_none() {
+        hints.extend(initial_value_hint(history, question, budget));
     }
-    let returned_nil = |operation: Operation<'_>| {
-        operation.function() == "read" && operation.outcome() == Outcome::Ok && *operation.result() == Value::Nil
-    };
-    if hints.is_empty() && history.len() <= SHORT && is_about_registers(question) && shown().any(returned_nil) {
-        let recorded = history.clone().forgetting(|id| returned_nil(history.operation(id)));
-        if is_valid(&recorded, question) {
-            let hint =
-                "the history is valid if nil means that a read was not recorded, as in Knossos; here nil is a value";
-            hints.push(hint.to_owned());
-        }
+    if is_short && hints.is_empty() && is_about_registers(question) && shown().any(returned_nil) {
+        hints.extend(unrecorded_reads_hint(history, question, budget));
     }
-    if let Some((operation, error)) = doubtful {
-        hints.push(format!(
+
+    hints.extend(doubtful_failure);
+    hints
+}
+
+fn doubtful_failure_hint(operation: Operation<'_>) -> Option<String> {
+    if operation.outcome() != Outcome::Fail {
+        return None;
+    }
+
+    let error = operation.error()?.to_string();
+    leaves_open(&error).then(|| {
+        format!(
             "operation #{} is recorded as `fail` with the error {error}: without an answer the outcome is unknown, and must be recorded as `info`",
             operation.index()
-        ));
+        )
+    })
+}
+
+fn initial_value_hint(history: &History, question: &Question, budget: &Budget) -> Option<String> {
+    if question.initial.as_ref().is_some_and(|initial| *initial != Value::Nil) {
+        return None;
     }
-    hints
+
+    let initial = beginnings(history, question).into_iter().find(|initial| {
+        // The option is tried as it will be understood when it is typed.
+        let question = question.starting_at(spelled(&parse_value(&typed(initial)), history));
+        // Reads of nil may then go unjudged, which could hide a lost write.
+        check(history, &question, budget)
+            .is_ok_and(|again| *again.verdict() == Verdict::Valid && again.unrecorded_reads() == 0)
+    })?;
+    Some(format!("the history is valid if the initial value is {initial}: --initial {}", quoted(&typed(&initial))))
+}
+
+fn unrecorded_reads_hint(history: &History, question: &Question, budget: &Budget) -> Option<String> {
+    let recorded = history.clone().forgetting(|id| returned_nil(history.operation(id)));
+    let is_valid = check(&recorded, question, budget).is_ok_and(|again| *again.verdict() == Verdict::Valid);
+
+    let hint = "the history is valid if nil means that a read was not recorded, as in Knossos; here nil is a value";
+    is_valid.then(|| hint.to_owned())
+}
+
+fn returned_nil(operation: Operation<'_>) -> bool {
+    operation.function() == "read" && operation.outcome() == Outcome::Ok && *operation.result() == Value::Nil
 }
 
 fn is_about_registers(question: &Question) -> bool {
@@ -143,41 +157,64 @@ fn beginnings(history: &History, question: &Question) -> Vec<Value> {
         Subject::Transactions(Workload::RwRegister) => of_transaction,
         _ => return Vec::new(),
     };
-    let mut written: HashSet<(Value, Value)> = HashSet::new();
-    let mut values: Vec<Value> = Vec::new();
-    // Observed keys and values, each with the end of its operation. A write that begins before that end may still
-    // explain the value.
-    let mut open: Vec<((Value, Value), u32)> = Vec::new();
-    let add = |values: &mut Vec<Value>, value: Value| {
-        if !values.contains(&value) {
-            values.push(value);
-        }
-    };
+
+    let mut search = InitialValueSearch::default();
     for operation in history.operations().filter(|operation| operation.outcome() != Outcome::Fail) {
-        let (begun, ended) = (operation.invoked(), operation.completed());
-        open.extract_if(.., |(_, ended)| *ended < begun).for_each(|((_, value), _)| add(&mut values, value));
-        if values.len() >= TRIED {
+        search.close(|observation| observation.ended < operation.invoked());
+        if search.unexplained.len() >= TRIED {
             break;
         }
+        search.add(operation, accesses(operation));
+    }
+
+    search.close(|_| true);
+    search.unexplained.truncate(TRIED);
+    search.unexplained
+}
+
+#[derive(Default)]
+struct InitialValueSearch {
+    written: HashSet<(Value, Value)>,
+    /// A write that begins before the end of such an observation may still explain it.
+    open: Vec<Observation>,
+    unexplained: Vec<Value>,
+}
+
+struct Observation {
+    key_and_value: (Value, Value),
+    ended: u32,
+}
+
+impl InitialValueSearch {
+    fn add(&mut self, operation: Operation<'_>, accesses: Vec<Access>) {
         let mut observed = Vec::new();
-        for access in accesses(operation) {
+        for access in accesses {
             match access {
-                Access::Written(key, value) => _ = written.insert((key, value)),
-                // An operation's own write does not explain its earlier read.
+                Access::Written(key, value) => _ = self.written.insert((key, value)),
+                Access::Observed(_, Value::Nil) => {}
                 Access::Observed(key, value) => {
-                    let access = (key, value);
-                    if access.1 != Value::Nil && !written.contains(&access) {
-                        observed.push((access, ended));
+                    let key_and_value = (key, value);
+                    if !self.written.contains(&key_and_value) {
+                        observed.push(Observation { key_and_value, ended: operation.completed() });
                     }
                 }
             }
         }
-        open.retain(|(access, _)| !written.contains(access));
-        open.extend(observed.into_iter().filter(|_| operation.outcome() == Outcome::Ok));
+
+        // The new observations are added last, because an operation's own write does not explain its earlier read.
+        self.open.retain(|observation| !self.written.contains(&observation.key_and_value));
+        if operation.outcome() == Outcome::Ok {
+            self.open.extend(observed);
+        }
     }
-    open.into_iter().for_each(|((_, value), _)| add(&mut values, value));
-    values.truncate(TRIED);
-    values
+
+    fn close(&mut self, is_over: impl Fn(&Observation) -> bool) {
+        for Observation { key_and_value: (_, value), .. } in self.open.extract_if(.., |open| is_over(open)) {
+            if !self.unexplained.contains(&value) {
+                self.unexplained.push(value);
+            }
+        }
+    }
 }
 
 fn of_register(operation: Operation<'_>) -> Vec<Access> {

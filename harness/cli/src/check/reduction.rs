@@ -54,37 +54,69 @@ fn with_earlier(
     shown: &[OperationId],
     anomalies_of: &dyn Fn(&History) -> Vec<Anomaly>,
 ) -> Option<History> {
-    /// The number of operations that all trials together may have.
-    const BUDGET: usize = 500_000;
-
-    let part = |ids: &[OperationId]| history.restricted_to(|id| ids.binary_search(&id).is_ok());
-    let reason = |ids: &[OperationId]| Some(anomalies_of(&part(ids)).first()?.why.first().cloned());
+    let reducer = Reducer { history, wrong: wrong.id(), shown, anomalies_of };
     let earlier = || history.operations().filter(|one| one.invoked() <= wrong.completed());
     let has_one_key = shown.iter().all(|id| history.operation(*id).key_id() == wrong.key_id());
+
     let of_key = earlier().filter(|one| !has_one_key || one.key_id() == wrong.key_id()).map(Operation::id).collect();
     let choices: [Vec<OperationId>; 2] = [of_key, earlier().map(Operation::id).collect()];
-    let (first_reason, mut kept) = choices.into_iter().find_map(|ids| Some((reason(&ids)?, ids)))?;
+    let (reason, kept) = choices.into_iter().find_map(|ids| Some((reducer.reason(&ids)?, ids)))?;
 
     // Alone, the wrong operation would be wrong for another reason.
     if shown.len() == 1 {
-        return Some(part(&kept));
+        return Some(reducer.part(&kept));
     }
+    Some(reducer.part(&reducer.minimise(kept, &reason)))
+}
 
-    let mut left = BUDGET;
-    for chunk in std::iter::successors(Some(kept.len()), |chunk| (*chunk > 1).then(|| chunk.div_ceil(2))) {
-        for removed in kept.clone().chunks(chunk) {
-            let Some(rest) = left.checked_sub(kept.len()) else { return Some(part(&kept)) };
-            left = rest;
+/// The first sentence that explains an anomaly, if it has one.
+type Reason = Option<String>;
 
-            let fewer: Vec<_> =
-                kept.iter().copied().filter(|id| shown.contains(id) || removed.binary_search(id).is_err()).collect();
-            let others: Vec<_> = fewer.iter().copied().filter(|id| *id != wrong.id()).collect();
-            if fewer.len() < kept.len() && reason(&others).is_none() && reason(&fewer).as_ref() == Some(&first_reason) {
-                kept = fewer;
+/// Judges parts of a history. A part is a sorted list of operations.
+struct Reducer<'a> {
+    history: &'a History,
+    wrong: OperationId,
+    shown: &'a [OperationId],
+    anomalies_of: &'a dyn Fn(&History) -> Vec<Anomaly>,
+}
+
+impl Reducer<'_> {
+    /// Removes ever smaller chunks of operations, as in delta debugging.
+    fn minimise(&self, mut kept: Vec<OperationId>, reason: &Reason) -> Vec<OperationId> {
+        /// The number of operations that all trials together may have.
+        const BUDGET: usize = 500_000;
+
+        let mut left = BUDGET;
+        for size in std::iter::successors(Some(kept.len()), |size| (*size > 1).then(|| size.div_ceil(2))) {
+            for removed in kept.clone().chunks(size) {
+                let Some(rest) = left.checked_sub(kept.len()) else { return kept };
+                left = rest;
+
+                let mut fewer = kept.clone();
+                fewer.retain(|id| self.shown.contains(id) || removed.binary_search(id).is_err());
+                if fewer.len() < kept.len() && self.fails_alike(&fewer, reason) {
+                    kept = fewer;
+                }
             }
         }
+        kept
     }
-    Some(part(&kept))
+
+    /// True if a part has no anomaly without the wrong operation, and one for this reason with it.
+    fn fails_alike(&self, ids: &[OperationId], reason: &Reason) -> bool {
+        let others: Vec<_> = ids.iter().copied().filter(|id| *id != self.wrong).collect();
+        self.reason(&others).is_none() && self.reason(ids).as_ref() == Some(reason)
+    }
+
+    /// Returns `None` if the part has no anomaly.
+    fn reason(&self, ids: &[OperationId]) -> Option<Reason> {
+        let anomalies = (self.anomalies_of)(&self.part(ids));
+        Some(anomalies.first()?.why.first().cloned())
+    }
+
+    fn part(&self, ids: &[OperationId]) -> History {
+        self.history.restricted_to(|id| ids.binary_search(&id).is_ok())
+    }
 }
 
 /// A value that an operation reads or writes, with its key.

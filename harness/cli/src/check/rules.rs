@@ -8,7 +8,7 @@ use shakedown_checkers::file::internal::{Reading, VerdictKind, is_repeatable, un
 use shakedown_checkers::history::{Account, ReadError, ReadOptions, Reader};
 use shakedown_checkers::locks::FENCED;
 use shakedown_checkers::requests::{self, DEADLINE_KEPT, Judgement};
-use shakedown_checkers::{Anomaly, History, Rule, Verdict};
+use shakedown_checkers::{Anomaly, History, Limits, Rule, Verdict};
 use shakedown_results::{terminal, visible};
 
 use super::output::Format;
@@ -42,42 +42,56 @@ pub(super) fn judge_files(arguments: &CheckArguments, json: bool, rules: &impl R
         ));
     }
 
-    let converts = arguments.output.format.is_some() && !json;
+    let judge = FileJudge { arguments, json, rules, reader, limits };
     let mut worst = Status::Held;
     for file in &arguments.files {
-        let begun = Instant::now();
-        let options = ReadOptions { whole_lines: arguments.partial, ..limits.reading(begun) };
-        let judge = |reader: &Reader, prints| judge_file(rules, reader, file, &options, prints);
-        let again = |reader: &Reader| judge(reader, false);
-        let again = is_repeatable(file).then_some(&again as _);
-        let results = judge(&reader, converts).map(|results| results.at_least(arguments.at_least.unwrap_or(0)));
-        let settled = results.and_then(|results| {
-            if arguments.reading.strict {
-                results.reading.refuse_unused(file, &reader)?;
+        let status = judge.judge_and_print(file).unwrap_or_else(|CliError(trouble)| {
+            if json {
+                print(json!({"schema": "shakedown/verdict/1", "file": file, "error": trouble}));
             }
-            suspects::settled(results, file, &reader, again)
+            warn(format_args!("error: {trouble}"));
+            Status::Bad
         });
-        let reported = settled.and_then(|results| Ok((results.write_page(file, arguments)?, results)));
-        let status = match reported {
-            Ok((page, results)) => {
-                let text = results.text(file) + &page;
-                match converts {
-                    true => text.lines().for_each(warn),
-                    false => print(if json { results.json(file, begun.elapsed()) } else { text }),
-                }
-                Status::for_file(results.verdict())
-            }
-            Err(CliError(trouble)) => {
-                if json {
-                    print(json!({"schema": "shakedown/verdict/1", "file": file, "error": trouble}));
-                }
-                warn(format_args!("error: {trouble}"));
-                Status::Bad
-            }
-        };
         worst = graver(worst, status);
     }
     Ok(worst)
+}
+
+/// The settings that all files share.
+struct FileJudge<'a, R> {
+    arguments: &'a CheckArguments,
+    json: bool,
+    rules: &'a R,
+    reader: Reader,
+    limits: Limits,
+}
+
+impl<R: Rules> FileJudge<'_, R> {
+    fn judge_and_print(&self, file: &Path) -> Result<Status, CliError> {
+        let FileJudge { arguments, json, rules, ref reader, ref limits } = *self;
+        let begun = Instant::now();
+        let options = ReadOptions { whole_lines: arguments.partial, ..limits.reading(begun) };
+        let converts = arguments.output.format.is_some() && !json;
+
+        let results = judge_file(rules, reader, file, &options, converts)?.at_least(arguments.at_least.unwrap_or(0));
+        if arguments.reading.strict {
+            results.reading.refuse_unused(file, reader)?;
+        }
+
+        let again = |reader: &Reader| judge_file(rules, reader, file, &options, false);
+        let results = suspects::settled(results, file, reader, is_repeatable(file).then_some(&again as _))?;
+
+        let page = results.write_page(file, arguments)?;
+        if json {
+            print(results.json(file, begun.elapsed()));
+        } else if converts {
+            // Standard output has the converted records.
+            (results.text(file) + &page).lines().for_each(warn);
+        } else {
+            print(results.text(file) + &page);
+        }
+        Ok(Status::for_file(results.verdict()))
+    }
 }
 
 /// Judges a file as a reader understands it. If `prints` is true, prints its records first.

@@ -29,6 +29,13 @@ const TIME_MS: u64 = 6_000;
 /// A mode with the first pairing that has it.
 type Mode<'a> = (&'a dyn Pairing, &'a ModeInfo);
 
+#[derive(Clone, Copy)]
+struct ModeWithWorkload<'a> {
+    mode: Mode<'a>,
+    /// `None` if the mode runs under the load of its own workload.
+    requests: Option<Requests>,
+}
+
 /// Returns the pairings that the options may name. For real systems, it replaces paths by names, and lowers the default
 /// numbers of nodes and seeds, because their runs take real time. A mode with many copies raises the number of nodes.
 pub(super) fn load(options: &mut Options) -> Result<Vec<Box<dyn Pairing>>, CliError> {
@@ -74,67 +81,79 @@ pub(super) fn contestants<'a>(
     question: &'a Question,
     pairings: &'a [Box<dyn Pairing>],
 ) -> Result<Vec<Contestant<'a>>, CliError> {
-    let modes = modes(options, pairings)?;
-    let serve =
-        |preferred| -> Vec<_> { modes.iter().map(|mode| workload(*mode, options, preferred, pairings)).collect() };
-    let mut served = serve(question.workload);
-    // Sagas serve only orders, so transactions beside them do the same.
-    if question.workload.is_none() && served.iter().any(|(requests, _)| *requests == Some(Requests::Orders)) {
-        served = serve(Some(Requests::Orders));
-    }
+    let modes = with_workloads(&modes(options, pairings)?, options, question, pairings)?;
 
-    served.sort_by_key(|(requests, _)| (requests.is_none(), *requests != question.workload, *requests));
-    let main = served.first().and_then(|(requests, _)| *requests);
-    if let (Some(wanted), Some(main)) = (question.workload, main)
+    let mut contestants = Vec::new();
+    for mode in &modes {
+        contestants.extend(contestants_of(*mode, &modes, options, question)?);
+    }
+    contestants.iter().try_for_each(Contestant::check)?;
+
+    if !contestants.is_empty() {
+        Ok(contestants)
+    } else if options.rollout.is_empty() {
+        Err("nothing to compare: none of these systems has any of these modes".into())
+    } else {
+        Err("nothing to compare: none of these modes has several versions and supports --rollout".into())
+    }
+}
+
+/// Chooses the workload of each mode, and sorts the modes by it. The first workload is that of the main table.
+fn with_workloads<'a>(
+    modes: &[Mode<'a>],
+    options: &Options,
+    question: &Question,
+    pairings: &'a [Box<dyn Pairing>],
+) -> Result<Vec<ModeWithWorkload<'a>>, CliError> {
+    let choose =
+        |preferred| -> Vec<_> { modes.iter().map(|mode| workload(*mode, options, preferred, pairings)).collect() };
+    let mut chosen = choose(question.workload);
+    // Sagas serve only orders, so transactions beside them do the same.
+    if question.workload.is_none() && chosen.iter().any(|mode| mode.requests == Some(Requests::Orders)) {
+        chosen = choose(Some(Requests::Orders));
+    }
+    chosen.sort_by_key(|mode| (mode.requests.is_none(), mode.requests != question.workload, mode.requests));
+
+    if let Some(wanted) = question.workload
+        && let Some(main) = chosen.first().and_then(|mode| mode.requests)
         && wanted != main
     {
         let (wanted, main) = (wanted.name(), main.name());
         return Err(CliError(format!("--workload {wanted}: none of these modes serves it; use --workload {main}")));
     }
-    let mut contestants = Vec::new();
-    for (requests, (pairing, mode)) in served.iter().copied() {
-        check_nodes((pairing, mode), question)?;
-        let scenario = Scenario {
-            nodes: Some(question.setting.nodes as u32),
-            ..Scenario::new(&pairing.system().name, &mode.name)
-        };
-        let contestant = |scenario, load, failures| Contestant {
-            pairing,
-            mode,
-            scenario,
-            setting: &question.setting,
-            load,
-            failures,
-        };
-        match requests {
-            Some(requests) => {
-                let load = question.load(requests, Some(requests) == main)?;
-                let table: Vec<Mode<'_>> =
-                    served.iter().filter(|(of, _)| *of == Some(requests)).map(|(_, mode)| *mode).collect();
-                let failures = failures(pairing.design(&mode.name), &table, question)?;
-                contestants.push(contestant(scenario, Some(load), failures));
-            }
-            None if pairing.is_real() => {
-                let name = &pairing.system().name;
-                return Err(CliError(format!(
-                    "{name}/{} needs the workload registers, list-append or set, and no --rollout",
-                    mode.name
-                )));
-            }
-            None => {
-                let scenarios = under_own_load((pairing, mode), scenario, options, question)?;
-                contestants.extend(scenarios.into_iter().map(|scenario| contestant(scenario, None, Vec::new())));
-            }
-        }
+    Ok(chosen)
+}
+
+/// A mode is one contestant in a load test, or one for each strategy of a rollout.
+fn contestants_of<'a>(
+    ModeWithWorkload { mode: (pairing, mode), requests }: ModeWithWorkload<'a>,
+    all: &[ModeWithWorkload<'a>],
+    options: &Options,
+    question: &'a Question,
+) -> Result<Vec<Contestant<'a>>, CliError> {
+    check_nodes((pairing, mode), question)?;
+    let system = &pairing.system().name;
+    let setting = &question.setting;
+    let scenario = Scenario { nodes: Some(setting.nodes as u32), ..Scenario::new(system, &mode.name) };
+
+    if let Some(requests) = requests {
+        let is_main = all[0].requests == Some(requests);
+        let load = Some(question.load(requests, is_main)?);
+        let table = all.iter().filter(|other| other.requests == Some(requests)).map(|other| row(other.mode));
+        let failures = failures(pairing.design(&mode.name), &Vec::from_iter(table), question)?;
+        return Ok(vec![Contestant { pairing, mode, scenario, setting, load, failures }]);
     }
-    contestants.iter().try_for_each(Contestant::check)?;
-    match contestants.is_empty() {
-        true if !options.rollout.is_empty() => Err(CliError(
-            "nothing to compare: none of these modes has several versions and supports --rollout".to_owned(),
-        )),
-        true => Err(CliError("nothing to compare: none of these systems has any of these modes".to_owned())),
-        false => Ok(contestants),
+
+    if pairing.is_real() {
+        let name = &mode.name;
+        return Err(CliError(format!(
+            "{system}/{name} needs the workload registers, list-append or set, and no --rollout"
+        )));
     }
+    let scenarios = under_own_load((pairing, mode), scenario, options, question)?.into_iter();
+    Ok(scenarios
+        .map(|scenario| Contestant { pairing, mode, scenario, setting, load: None, failures: Vec::new() })
+        .collect())
 }
 
 /// Each requested mode once, in the order of the names.
@@ -230,14 +249,15 @@ fn workload<'a>(
     options: &Options,
     preferred: Option<Requests>,
     pairings: &'a [Box<dyn Pairing>],
-) -> (Option<Requests>, Mode<'a>) {
+) -> ModeWithWorkload<'a> {
     let serving = |requests: Requests| {
         let of_system = pairings.iter().filter(|pairing| pairing.system().name == first.0.system().name);
         let mut with_workload = of_system.filter(|pairing| pairing.workload() == requests.name());
-        with_workload.find_map(|pairing| Some((Some(requests), (&**pairing, pairing.system().mode(&first.1.name)?))))
+        let mode = with_workload.find_map(|pairing| Some((&**pairing, pairing.system().mode(&first.1.name)?)))?;
+        Some(ModeWithWorkload { mode, requests: Some(requests) })
     };
     let mut candidates = preferred.into_iter().chain(Requests::ALL).filter(|_| options.rollout.is_empty());
-    candidates.find_map(serving).unwrap_or((None, first))
+    candidates.find_map(serving).unwrap_or(ModeWithWorkload { mode: first, requests: None })
 }
 
 fn check_nodes((pairing, mode): Mode<'_>, question: &Question) -> Result<(), CliError> {
@@ -260,26 +280,22 @@ fn check_nodes((pairing, mode): Mode<'_>, question: &Question) -> Result<(), Cli
 }
 
 /// Normal operation, and then the requested failures or those in which the modes differ most.
-fn failures(design: Design, table: &[Mode<'_>], question: &Question) -> Result<Vec<Failure>, CliError> {
-    let table: Vec<Row<'_>> = table.iter().copied().map(row).collect();
+fn failures(design: Design, table: &[Row<'_>], question: &Question) -> Result<Vec<Failure>, CliError> {
     let is_possible = |failure: &Failure| failure.least_nodes() <= question.fewest_nodes;
-    let usual = || defaults::failures(design, &table, &question.setting).into_iter().filter(is_possible).collect();
-    let wanted: Vec<Failure> = question.failures.clone().unwrap_or_else(usual);
+    let wanted = match &question.failures {
+        Some(requested) => requested.clone(),
+        None => defaults::failures(design, table, &question.setting).into_iter().filter(is_possible).collect(),
+    };
     let nodes = node_names(design, question.setting.nodes);
 
     let mut failures = vec![Failure::None];
     for failure in wanted {
-        if let Some(Target::Named(node)) = failure.target()
-            && !nodes.contains(node)
-        {
-            let offered = offered(node, &nodes.iter().map(String::as_str).collect::<Vec<_>>());
-            return Err(CliError(format!("--lose {failure}: there is no such node; {offered}")));
-        }
+        check_target(&failure, &nodes)?;
         if !is_possible(&failure) {
             return Err(CliError(format!("--lose {failure}: it needs at least {} nodes", failure.least_nodes())));
         }
 
-        let by_role = defaults::by_role(&failure, &table);
+        let by_role = defaults::by_role(&failure, table);
         for failure in [failure].into_iter().chain(by_role).filter(is_possible) {
             if !failures.contains(&failure) {
                 failures.push(failure);
@@ -289,6 +305,16 @@ fn failures(design: Design, table: &[Mode<'_>], question: &Question) -> Result<V
 
     failures.extend(defaults::blocking(design));
     Ok(failures)
+}
+
+fn check_target(failure: &Failure, nodes: &[String]) -> Result<(), CliError> {
+    match failure.target() {
+        Some(Target::Named(node)) if !nodes.contains(node) => {
+            let offered = offered(node, &nodes.iter().map(String::as_str).collect::<Vec<_>>());
+            Err(CliError(format!("--lose {failure}: there is no such node; {offered}")))
+        }
+        _ => Ok(()),
+    }
 }
 
 fn row((pairing, mode): Mode<'_>) -> Row<'_> {

@@ -81,26 +81,42 @@ pub(super) fn points(options: &Options, flags: &Options) -> Result<Option<Points
         (false, _) => {}
     }
 
-    let invalid =
-        |problem: String| CliError(format!("--sweep {text}: {problem}, such as --sweep {name}={}", swept.example));
-    let position = |value| list.split(',').position(|other| other.trim() == value).map(|position| position as f64);
-    let read = |value| match swept.parse.map_or_else(|| position(value), |parse| parse(value)) {
-        Some(number) => Ok((value, number)),
-        None => Err(invalid(format!("found {value:?}, expected values of --{name}"))),
-    };
-    let mut values: Vec<(&str, f64)> = list.split(',').map(str::trim).map(read).collect::<Result<_, _>>()?;
-    values.sort_by(|one, other| one.1.total_cmp(&other.1));
-    values.dedup_by_key(|(_, number)| *number);
-    if !(2..=MAX_POINTS).contains(&values.len()) {
-        return Err(invalid(format!("expected 2 to {MAX_POINTS} different values of one option")));
+    let values = sorted_values(swept, name, list)
+        .map_err(|problem| CliError(format!("--sweep {text}: {problem}, such as --sweep {name}={}", swept.example)))?;
+
+    let mut all = Vec::new();
+    for SweptValue { text, number } in values {
+        let mut options = options.clone();
+        (swept.set)(&mut options, text, number);
+        all.push((text.to_owned(), options));
+    }
+    Ok(Some(Points { option: swept.name, all }))
+}
+
+struct SweptValue<'a> {
+    text: &'a str,
+    /// For a name, its first position in the list.
+    number: f64,
+}
+
+/// The different values of a list, in ascending order.
+fn sorted_values<'a>(swept: &Swept, name: &str, list: &'a str) -> Result<Vec<SweptValue<'a>>, String> {
+    let mut values = Vec::new();
+    for text in list.split(',').map(str::trim) {
+        let number = match swept.parse {
+            Some(parse) => parse(text),
+            None => list.split(',').position(|other| other.trim() == text).map(|position| position as f64),
+        };
+        let number = number.ok_or_else(|| format!("found {text:?}, expected values of --{name}"))?;
+        values.push(SweptValue { text, number });
     }
 
-    let point = |(value, number): (&str, f64)| {
-        let mut options = options.clone();
-        (swept.set)(&mut options, value, number);
-        (value.to_owned(), options)
-    };
-    Ok(Some(Points { option: swept.name, all: values.into_iter().map(point).collect() }))
+    values.sort_by(|one, other| one.number.total_cmp(&other.number));
+    values.dedup_by_key(|value| value.number);
+    if !(2..=MAX_POINTS).contains(&values.len()) {
+        return Err(format!("expected 2 to {MAX_POINTS} different values of one option"));
+    }
+    Ok(values)
 }
 
 /// Says what else differs from the first point: the layout, or the times that follow the round trip.

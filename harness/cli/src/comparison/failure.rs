@@ -313,46 +313,53 @@ impl Failure {
     ) -> Vec<Timed> {
         let lasts = setting.steps(setting.failure_ms);
         let throughout = |fault| (Onset::At { at_ms: setting.steps(setting.failure().start) }, lasts, fault);
-        let kill = |nodes| vec![throughout(FaultKind::Kill(Kill { nodes }))];
-        let is_hit = |region: &&Region| match self {
-            Failure::Region(name) | Failure::Partition(Some(name)) => region.name == *name,
-            _ => region.nodes.contains(&nodes[turn]),
-        };
-        let (hit, others): (Vec<&Region>, Vec<&Region>) = placed.regions.iter().partition(is_hit);
-        match self {
-            Failure::None => Vec::new(),
-            Failure::Node(target) => kill(vec![target.in_plan(mode, nodes, turn)]),
-            Failure::Nodes(count) => {
-                // Consecutive nodes are in different regions, so every other plan takes them region by region.
-                let by_region: Vec<String> = placed.regions.iter().flat_map(|region| region.nodes.clone()).collect();
-                let order = if turn.is_multiple_of(2) { &by_region } else { nodes };
-                kill(order.iter().cycle().skip(turn).take(*count).cloned().collect())
+
+        let fault = match self {
+            Failure::None => return Vec::new(),
+            Failure::Node(target) => FaultKind::Kill(Kill { nodes: vec![target.in_plan(mode, nodes, turn)] }),
+            Failure::Nodes(count) => FaultKind::Kill(Kill { nodes: nodes_in_turn(*count, placed, nodes, turn) }),
+            Failure::Region(name) => {
+                let lost = placed.regions.iter().filter(|region| region.name == *name);
+                FaultKind::Kill(Kill { nodes: lost.flat_map(|region| region.nodes.clone()).collect() })
             }
-            Failure::Region(_) => kill(hit.into_iter().flat_map(|region| region.nodes.clone()).collect()),
-            Failure::Partition(_) => {
-                let hosts =
-                    |region: &Region| region.nodes.iter().cloned().chain([region.clients()]).collect::<Vec<_>>();
-                let sides = [hit, others].map(|side| side.into_iter().flat_map(hosts).collect()).into();
-                vec![throughout(FaultKind::Partition(Partition { sides }))]
-            }
+            Failure::Partition(Some(name)) => partition(placed, |region| region.name == *name),
+            Failure::Partition(None) => partition(placed, |region| region.nodes.contains(&nodes[turn])),
             Failure::SlowNode(target) => {
                 let still_ms = setting.steps(STILL_MS * setting.network_factor);
-                let slow = SlowNode { nodes: vec![target.in_plan(mode, nodes, turn)], still_ms };
-                vec![throughout(FaultKind::SlowNode(slow))]
+                FaultKind::SlowNode(SlowNode { nodes: vec![target.in_plan(mode, nodes, turn)], still_ms })
             }
             Failure::SlowSync(target) => {
                 let by_ms = setting.steps(STILL_MS * setting.network_factor);
-                let slow = SlowSync { nodes: vec![target.in_plan(mode, nodes, turn)], by_ms };
-                vec![throughout(FaultKind::SlowSync(slow))]
+                FaultKind::SlowSync(SlowSync { nodes: vec![target.in_plan(mode, nodes, turn)], by_ms })
             }
-            Failure::Bridge => bridges(nodes, &nodes[1 + turn % (nodes.len() - 1)]).map(throughout).collect(),
-            Failure::Pause => pauses(setting, mode, &Target::Leader.in_plan(mode, nodes, turn)).into(),
+            Failure::Bridge => return bridges(nodes, &nodes[1 + turn % (nodes.len() - 1)]).map(throughout).collect(),
+            Failure::Pause => return pauses(setting, mode, &Target::Leader.in_plan(mode, nodes, turn)).into(),
             Failure::Coordinator { after } => {
                 let begins = Onset::On { on: (*after).to_owned(), node: None, nth: 1 + turn as u32 % 5, plus_ms: 0 };
-                vec![(begins, lasts, FaultKind::Kill(Kill { nodes: vec![THERE.to_owned()] }))]
+                return vec![(begins, lasts, FaultKind::Kill(Kill { nodes: vec![THERE.to_owned()] }))];
             }
-        }
+        };
+        vec![throughout(fault)]
     }
+}
+
+/// Consecutive nodes are in different regions, so every other plan takes them region by region.
+fn nodes_in_turn(count: usize, placed: &Deployment, nodes: &[String], turn: usize) -> Vec<String> {
+    let by_region: Vec<String> = placed.regions.iter().flat_map(|region| region.nodes.clone()).collect();
+    let order = if turn.is_multiple_of(2) { &by_region } else { nodes };
+    order.iter().cycle().skip(turn).take(count).cloned().collect()
+}
+
+/// Separates some regions from the others, each with its clients.
+fn partition(placed: &Deployment, is_cut_off: impl Fn(&Region) -> bool) -> FaultKind {
+    let mut cut_off = Vec::new();
+    let mut others = Vec::new();
+    for region in &placed.regions {
+        let side = if is_cut_off(region) { &mut cut_off } else { &mut others };
+        side.extend_from_slice(&region.nodes);
+        side.push(region.clients());
+    }
+    FaultKind::Partition(Partition { sides: vec![cut_off, others] })
 }
 
 /// One bridge for each bit of the node numbers: any two nodes differ in some bit, so only `middle` connects them.

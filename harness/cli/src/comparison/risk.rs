@@ -69,29 +69,45 @@ fn length(period: &Range<u64>) -> u64 {
 
 /// The writes that were acknowledged before the `failing` nodes died.
 fn acknowledged_writes<'a>(judged: &'a JudgedRun, failing: &[String], fails_at: u64) -> Vec<Write<'a>> {
-    let mut copies: HashMap<u64, u64> = HashMap::new();
-    let mut answering: HashMap<u64, &str> = HashMap::new();
-    for event in &judged.execution.trace {
-        match event.event {
-            COPY_HELD if !failing.contains(&judged.plan.nodes[event.host]) => {
-                if let Some(value) = event.number("value") {
-                    copies.entry(value).or_insert(event.time);
-                }
+    let index = TraceIndex::new(judged, failing);
+
+    let operations = judged.execution.history.operations();
+    let writes = operations.filter(|one| one.function() == "write" && one.outcome() == Outcome::Ok);
+    writes.filter_map(|write| index.write(judged, write)).filter(|write| write.acknowledged < fails_at).collect()
+}
+
+#[derive(Default)]
+struct TraceIndex<'a> {
+    /// The time at which the first surviving node had each value.
+    first_copy_by_value: HashMap<u64, u64>,
+    answering_node_by_operation: HashMap<u64, &'a str>,
+}
+
+impl<'a> TraceIndex<'a> {
+    fn new(judged: &'a JudgedRun, failing: &[String]) -> TraceIndex<'a> {
+        let mut index = TraceIndex::default();
+        for event in &judged.execution.trace {
+            if event.event == "answered" {
+                index.answering_node_by_operation.extend(event.number("operation").zip(event.text("node")));
+            } else if event.event == COPY_HELD
+                && !failing.contains(&judged.plan.nodes[event.host])
+                && let Some(value) = event.number("value")
+            {
+                index.first_copy_by_value.entry(value).or_insert(event.time);
             }
-            "answered" => answering.extend(event.number("operation").zip(event.text("node"))),
-            _ => {}
         }
+        index
     }
 
-    let write = |operation: Operation<'a>| {
+    fn write(&self, judged: &JudgedRun, operation: Operation<'a>) -> Option<Write<'a>> {
         let &Value::Int(value) = operation.argument() else { return None };
-        let way_back = one_way(judged, answering.get(&operation.index())?, operation)?;
+        let node = self.answering_node_by_operation.get(&operation.index())?;
+        let way_back = one_way(judged, node, operation)?;
+
         let acknowledged = operation.completed_at()? - way_back;
-        let copied = copies.get(&value.cast_unsigned()).copied();
-        (acknowledged < fails_at).then_some(Write { operation, acknowledged, copied })
-    };
-    let is_acknowledged = |one: &Operation<'_>| one.function() == "write" && one.outcome() == Outcome::Ok;
-    judged.execution.history.operations().filter(is_acknowledged).filter_map(write).collect()
+        let copied = self.first_copy_by_value.get(&value.cast_unsigned()).copied();
+        Some(Write { operation, acknowledged, copied })
+    }
 }
 
 /// The time that a message takes from a node to the client of an operation.

@@ -141,6 +141,17 @@ impl Selection {
         Group { name: name.to_owned(), reads, writes, accepted: self.acceptance() }
     }
 
+    fn by_region(&self, names: &[&str]) -> Vec<Group> {
+        names.iter().enumerate().map(|(at, name)| self.only(|request| request.region == at).group(name)).collect()
+    }
+
+    fn by_side(&self) -> Vec<Group> {
+        vec![
+            self.only(|request| !request.is_in_minority).group("majority"),
+            self.only(|request| request.is_in_minority).group("minority"),
+        ]
+    }
+
     /// The service for orders if it ended with their acceptance. Returns `None` without orders.
     fn acceptance(&self) -> Option<Service> {
         let mut orders = self.only(|request| request.is_order);
@@ -162,6 +173,10 @@ impl Selection {
 
     fn latencies(&self) -> Vec<u64> {
         sorted(self.all().filter_map(|request| request.latency_us))
+    }
+
+    fn median_latency_ms(&self) -> Option<f64> {
+        percentile(&self.latencies(), 50).map(milliseconds)
     }
 
     fn mean_latencies(&self) -> Vec<f64> {
@@ -206,31 +221,24 @@ pub(crate) fn paths(samples: &[Sample], test: &LoadTest<'_>) -> Option<PathRecor
 pub(crate) fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
     let LoadTest { setting, failure, .. } = *test;
     let all = Selection::measured(samples, test);
-    let region = |(at, name): (usize, &str)| all.only(|request| request.region == at).group(name);
-    let side = |(is_minority, name)| all.only(|request| request.is_in_minority == is_minority).group(name);
-    let sides = [(false, "majority"), (true, "minority")].into_iter();
-    let of_plans = |count: &dyn Fn(&Sample) -> Option<u64>| {
-        Figure::from_values(samples.iter().filter_map(count).map(|count| count as f64))
-    };
     let [reads, writes] = all.reads_and_writes();
+
     let has_outage = *failure != Failure::None && writes.all().count() >= MIN_REQUESTS;
-    let outage = |sample: &Sample| {
-        sample.write_outage(&setting.failure(), setting.least_outage_ms(), test.design.consensus.is_some())
-    };
-    let has_stopped = |sample: &Sample| has_outage && sample.is_endless(outage(sample), &setting.failure());
+    let outages = if has_outage { write_outages(samples, test) } else { Vec::new() };
+    let has_stopped = |plan: &usize| samples[*plan].is_endless(outages[*plan], &setting.failure());
 
     Situation {
         name: failure.to_string(),
         description: failure.description(setting),
         all: all.group("all"),
-        regions: setting.region_names().into_iter().enumerate().map(region).collect(),
-        sides: sides.filter(|_| matches!(failure, Failure::Partition(_))).map(side).collect(),
-        write_outage_ms: of_plans(&|sample| has_outage.then(|| outage(sample))),
-        stopped_plans: (0..samples.len()).filter(|plan| has_stopped(&samples[*plan])).collect(),
-        lost_writes: of_plans(&|sample| sample.lost_writes),
+        regions: all.by_region(&setting.region_names()),
+        sides: if matches!(failure, Failure::Partition(_)) { all.by_side() } else { Vec::new() },
+        write_outage_ms: over_plans(outages.iter().copied()),
+        stopped_plans: (0..outages.len()).filter(has_stopped).collect(),
+        lost_writes: over_plans(samples.iter().filter_map(|sample| sample.lost_writes)),
         stale_reads: reads.share(|read| read.staleness_us.map(|age| age > 0)),
         staleness_p99_ms: reads.percentile(|read| read.staleness_us, 99),
-        blocked_ms: of_plans(&|sample| sample.blocked_ms),
+        blocked_ms: over_plans(samples.iter().filter_map(|sample| sample.blocked_ms)),
         // `stopped_plans` indexes this list, so it has all plans or none.
         copies: samples.iter().map(|sample| sample.copies).collect::<Option<_>>().unwrap_or_default(),
         leaders: samples.iter().filter_map(|sample| sample.leader.clone()).collect(),
@@ -242,49 +250,64 @@ pub(crate) fn situation(samples: &[Sample], test: &LoadTest<'_>) -> Situation {
     }
 }
 
+/// The outage of writes in each plan, in milliseconds.
+fn write_outages(samples: &[Sample], test: &LoadTest<'_>) -> Vec<u64> {
+    let failure = test.setting.failure();
+    let has_consensus = test.design.consensus.is_some();
+    samples.iter().map(|sample| sample.write_outage(&failure, test.setting.least_outage_ms(), has_consensus)).collect()
+}
+
+fn over_plans(values: impl Iterator<Item = u64>) -> Option<Figure> {
+    Figure::from_values(values.map(|value| value as f64))
+}
+
 fn course(samples: &[Sample], test: &LoadTest<'_>) -> Course {
-    let (setting, loaded) = (test.setting, test.loaded());
+    let setting = test.setting;
+    let loaded = test.loaded();
     let start = loaded.start.max(setting.calm().start);
     let duration_ms = loaded.end - start;
+    let is_timed = *test.failure != Failure::None && !test.failure.follows_requests(test.mode);
+    let failure = setting.failure();
+
     // A longer interval could contain both a failover and the late answers that make up for it.
     let within_failover_ms = setting.policy.detect_ms * 2 / 3;
     let interval_ms = within_failover_ms.clamp(duration_ms / MAX_INTERVALS, duration_ms / MIN_INTERVALS).max(1);
-    let is_timed = *test.failure != Failure::None && !test.failure.follows_requests(test.mode);
-    let failure = setting.failure();
+    let seconds = (interval_ms * samples.len() as u64) as f64 / 1e3;
 
     // Counted by their arrival, requests would hide every outage that is shorter than the deadline.
     let [read_answers, write_answers] =
         Selection::within(samples, &loaded, setting.deadline_ms).reads_and_writes().map(|of| of.times_of_service());
 
-    // Such requests would show as service before the failure has ended.
-    let waits_for_end = |request: &Request| {
-        let is_early = is_timed && request.at + setting.least_outage_ms() < failure.end;
-        is_early && request.answered_at().is_some_and(|at| at > failure.end)
-    };
-    let interval = |nth: u64| {
+    let mut intervals = Vec::new();
+    for nth in 0..duration_ms / interval_ms {
         let from = start + nth * interval_ms;
         let time = from..from + interval_ms;
         let [reads, writes] = Selection::within(samples, &time, setting.deadline_ms)
-            .only(|request| !waits_for_end(request))
+            .only(|request| !(is_timed && waits_for_end(request, failure.end, setting.least_outage_ms())))
             .reads_and_writes();
-        let seconds = (interval_ms * samples.len() as u64) as f64 / 1e3;
-        let per_second = |answers: &[u64]| {
-            let before = |limit: u64| answers.partition_point(|at| *at < limit);
-            (before(time.end) - before(time.start)) as f64 / seconds
-        };
-        let median = |of: &Selection| percentile(&of.latencies(), 50).map(milliseconds);
-        Interval {
-            reads_per_second: per_second(&read_answers),
-            writes_per_second: per_second(&write_answers),
-            read_p50_ms: median(&reads),
-            write_p50_ms: median(&writes),
-        }
-    };
+
+        intervals.push(Interval {
+            reads_per_second: count_within(&read_answers, &time) as f64 / seconds,
+            writes_per_second: count_within(&write_answers, &time) as f64 / seconds,
+            read_p50_ms: reads.median_latency_ms(),
+            write_p50_ms: writes.median_latency_ms(),
+        });
+    }
+
     Course {
         interval_ms: interval_ms as f64,
         failure_ms: is_timed.then(|| [failure.start, failure.end].map(|at| (at - start) as f64)),
-        intervals: (0..duration_ms / interval_ms).map(interval).collect(),
+        intervals,
     }
+}
+
+/// True for an early request that is answered only after a failure. It would show as service before the end.
+fn waits_for_end(request: &Request, end_of_failure: u64, least_outage_ms: u64) -> bool {
+    request.at + least_outage_ms < end_of_failure && request.answered_at().is_some_and(|at| at > end_of_failure)
+}
+
+fn count_within(sorted_times: &[u64], time: &Range<u64>) -> usize {
+    sorted_times.partition_point(|at| *at < time.end) - sorted_times.partition_point(|at| *at < time.start)
 }
 
 fn milliseconds(microseconds: u64) -> f64 {

@@ -33,30 +33,48 @@ pub(crate) fn turning_point(pairing: &dyn Pairing, failing: &JudgedRun, threads:
     }
 
     let failure = Failure::from_run(failing)?;
-    let to = failure.shown_by(failing)?.at? / MILLISECOND;
-    let plan = &failing.plan;
-    let times = invocations(failing);
-    let seeds: Vec<u64> = (1..=VARIANTS as u64).collect();
-    let fork = |at_ms: u64| {
-        let fails = |seed: &u64| {
-            let plan = variant(plan, &times, Branch { at_ms, seed: *seed });
-            pairing.run(plan).is_ok_and(|judged| failure.is_in(&judged))
-        };
-        let failed = parallel::map_until(threads, &seeds, fails, |_| false).into_iter().filter(|fails| *fails).count();
-        Fork { at: at_ms * MILLISECOND, failed }
-    };
-    let mut moments: Vec<Fork> = (0..=MOMENTS).map(|nth| fork(to * nth / MOMENTS)).collect();
+    let failed_ms = failure.shown_by(failing)?.at? / MILLISECOND;
+    let experiment = Experiment { pairing, plan: &failing.plan, times: invocations(failing), failure, threads };
+
+    let mut moments: Vec<Fork> = (0..=MOMENTS).map(|nth| experiment.fork(failed_ms * nth / MOMENTS)).collect();
     for _ in 0..CLOSER {
-        let rise = |at: &usize| moments[at + 1].failed.saturating_sub(moments[*at].failed);
-        let widest = (0..moments.len() - 1).rev().max_by_key(rise)?;
-        let [before, after] = [moments[widest].at, moments[widest + 1].at].map(|at| at / MILLISECOND);
-        if after - before < 2 {
+        let rise = steepest_rise(&moments)?;
+        let before_ms = moments[rise].at / MILLISECOND;
+        let after_ms = moments[rise + 1].at / MILLISECOND;
+        if after_ms - before_ms < 2 {
             break;
         }
-        moments.insert(widest + 1, fork(before.midpoint(after)));
+        moments.insert(rise + 1, experiment.fork(before_ms.midpoint(after_ms)));
     }
+
     moments.dedup_by_key(|fork| fork.at);
     Some(TurningPoint { futures: VARIANTS, moments })
+}
+
+/// The position of the first moment after which the failures increase most.
+fn steepest_rise(moments: &[Fork]) -> Option<usize> {
+    (0..moments.len() - 1).rev().max_by_key(|at| moments[at + 1].failed.saturating_sub(moments[*at].failed))
+}
+
+struct Experiment<'a> {
+    pairing: &'a dyn Pairing,
+    plan: &'a Plan,
+    times: Vec<Vec<Invoked>>,
+    failure: Failure,
+    threads: usize,
+}
+
+impl Experiment<'_> {
+    /// Runs the variants that branch off at this time, and counts those that fail.
+    fn fork(&self, at_ms: u64) -> Fork {
+        let branches: Vec<Branch> = (1..=VARIANTS as u64).map(|seed| Branch { at_ms, seed }).collect();
+        let results = parallel::map_until(self.threads, &branches, |branch| self.fails(*branch), |_| false);
+        Fork { at: at_ms * MILLISECOND, failed: results.into_iter().filter(|fails| *fails).count() }
+    }
+
+    fn fails(&self, branch: Branch) -> bool {
+        self.pairing.run(variant(self.plan, &self.times, branch)).is_ok_and(|judged| self.failure.is_in(&judged))
+    }
 }
 
 /// Changes the times of everything that happens after the branch.

@@ -72,12 +72,22 @@ struct Item {
     what: &'static str,
     name: String,
     summary: String,
+    /// For a rule, the systems that claim it.
+    claimed_by: Vec<String>,
 }
 
 impl Item {
     /// The name without that of its system.
     fn own_name(&self) -> &str {
         self.name.rsplit(' ').next().unwrap_or_default()
+    }
+
+    /// `wanted` is a system, or a system with a mode: `raft-kv log`.
+    fn belongs_to(&self, wanted: &str) -> bool {
+        match self.what {
+            "rules" => self.claimed_by.iter().any(|system| system == wanted),
+            _ => self.name == wanted || self.name.split(' ').next() == Some(wanted),
+        }
     }
 }
 
@@ -144,61 +154,58 @@ fn selection(arguments: &ListArguments) -> Result<(Option<What>, Option<String>)
 }
 
 pub(crate) fn list(arguments: &ListArguments, json: bool) -> Result<Status, CliError> {
-    let all = What::value_variants();
     let (kind, system) = selection(arguments)?;
-    let is_wanted = |item: &Item| {
-        let is_of = |wanted: &str| match item.what {
-            // The summary of a rule ends with the systems that claim it.
-            "rules" => item
-                .summary
-                .rsplit_once(" (")
-                .is_some_and(|(_, systems)| systems.trim_end_matches(')').split(", ").any(|system| system == wanted)),
-            _ => item.name == wanted || item.name.split(' ').next() == Some(wanted),
-        };
-        system.as_deref().is_none_or(is_of)
-    };
     if kind.is_none() && system.is_none() && !json && !arguments.verbose {
-        for what in all {
-            let items = items(*what);
-            let count = match what {
-                // Several systems serve the same workload.
-                What::Workloads => items.iter().map(Item::own_name).collect::<BTreeSet<_>>().len(),
-                _ => items.len(),
-            };
-            print(format_args!("{:<12} {count:>3}  {}", what.name(), what.meaning()));
-        }
-        print("\n`shakedown list KIND` lists the names of a kind, `shakedown list SYSTEM` those of a system");
+        print_kinds();
         return Ok(Status::Held);
     }
-    let wanted = kind.map_or(all.to_vec(), |what| vec![what]);
-    for what in wanted {
-        let items: Vec<Item> = items(what).into_iter().filter(is_wanted).collect();
-        if let (Some(system), Some(_), []) = (&system, kind, &items[..]) {
-            return Err(CliError(format!(
-                "{system} has no names of this kind: expected modes, workloads, defects or marks"
-            )));
-        }
-        if json {
-            for item in items {
-                let line = json!({"schema": "shakedown/list/1", "kind": item.what, "name": item.name, "summary": item.summary});
-                print(line);
+
+    for what in kind.as_ref().map_or(What::value_variants(), std::slice::from_ref) {
+        let mut items = items(*what);
+        if let Some(system) = &system {
+            items.retain(|item| item.belongs_to(system));
+            if kind.is_some() && items.is_empty() {
+                let expected = "expected modes, workloads, defects or marks";
+                return Err(CliError(format!("{system} has no names of this kind: {expected}")));
             }
-            continue;
         }
-        if let Some(first) = items.first() {
-            print(first.what);
-        }
-        let width = items.iter().map(|item| item.name.len()).max().unwrap_or(0);
-        let has_quorums =
-            what == What::Modes && items.iter().filter(|item| item.name.starts_with("quorum-cache ")).count() > 1;
-        for item in items {
-            print(listed(&format!("  {:width$} ", item.name), width + 4, &item.summary));
-        }
-        if has_quorums {
-            print(listed("  quorum-cache also has the modes ", 4, QUORUM_FORMS));
-        }
+
+        if json { print_json(&items) } else { print_items(*what, &items) }
     }
     Ok(Status::Held)
+}
+
+fn print_kinds() {
+    for what in What::value_variants() {
+        let items = items(*what);
+        let count = match what {
+            // Several systems serve the same workload.
+            What::Workloads => items.iter().map(Item::own_name).collect::<BTreeSet<_>>().len(),
+            _ => items.len(),
+        };
+        print(format_args!("{:<12} {count:>3}  {}", what.name(), what.meaning()));
+    }
+    print("\n`shakedown list KIND` lists the names of a kind, `shakedown list SYSTEM` those of a system");
+}
+
+fn print_json(items: &[Item]) {
+    for item in items {
+        print(json!({"schema": "shakedown/list/1", "kind": item.what, "name": item.name, "summary": item.summary}));
+    }
+}
+
+fn print_items(what: What, items: &[Item]) {
+    let Some(first) = items.first() else { return };
+    print(first.what);
+
+    let width = items.iter().map(|item| item.name.len()).max().unwrap_or(0);
+    for item in items {
+        print(listed(&format!("  {:width$} ", item.name), width + 4, &item.summary));
+    }
+
+    if what == What::Modes && items.iter().filter(|item| item.name.starts_with("quorum-cache ")).count() > 1 {
+        print(listed("  quorum-cache also has the modes ", 4, QUORUM_FORMS));
+    }
 }
 
 impl What {
@@ -252,7 +259,7 @@ fn items(what: What) -> Vec<Item> {
 }
 
 fn item(what: &'static str, name: &str, summary: &str) -> Item {
-    Item { what, name: name.to_owned(), summary: summary.to_owned() }
+    Item { what, name: name.to_owned(), summary: summary.to_owned(), claimed_by: Vec::new() }
 }
 
 fn mode_item((system, mode, workloads): (&SystemInfo, &ModeInfo, Vec<&'static str>)) -> Item {
@@ -337,6 +344,7 @@ fn rules(systems: &[&SystemInfo]) -> Vec<Item> {
         what: "rules",
         name: rule.name.to_owned(),
         summary: format!("{} ({})", rule.summary, systems.join(", ")),
+        claimed_by: systems.into_iter().map(str::to_owned).collect(),
     };
     rules.into_iter().map(item).collect()
 }

@@ -55,23 +55,30 @@ fn size(item: &str) -> Result<(&str, usize), CliError> {
 
 /// Splits `eu-west-us-east` at the hyphen between two known regions.
 fn split_pair<'a>(pair: &'a str, names: &[&str]) -> Result<(&'a str, &'a str), String> {
-    let splits = || pair.match_indices('-').map(|(at, _)| (&pair[..at], &pair[at + 1..]));
-    let known: Vec<_> = splits().filter(|(one, other)| names.contains(one) && names.contains(other)).collect();
+    let known: Vec<_> = splits(pair).filter(|(one, other)| names.contains(one) && names.contains(other)).collect();
     match known[..] {
         [only] => Ok(only),
-        [] => {
-            let beside_known = |(one, other)| match (names.contains(&one), names.contains(&other)) {
-                (true, _) => Some(other),
-                (_, true) => Some(one),
-                _ => None,
-            };
-            let unknown = splits().find_map(beside_known).unwrap_or(pair);
-            match names.contains(&unknown) {
-                true => Err(format!("expected two regions, such as {}-{}", names[0], names[names.len() - 1])),
-                false => Err(format!("there is no region {unknown:?}; {}", offered(unknown, names))),
-            }
-        }
+        [] => Err(why_no_pair(pair, names)),
         _ => Err("this stands for several pairs; name the regions without hyphens".to_owned()),
+    }
+}
+
+/// The two sides of each hyphen.
+fn splits(pair: &str) -> impl Iterator<Item = (&str, &str)> {
+    pair.match_indices('-').map(|(at, _)| (&pair[..at], &pair[at + 1..]))
+}
+
+fn why_no_pair(pair: &str, names: &[&str]) -> String {
+    let beside_known = splits(pair).find_map(|sides| match sides {
+        (known, other) | (other, known) if names.contains(&known) => Some(other),
+        _ => None,
+    });
+    let suspect = beside_known.unwrap_or(pair);
+
+    if names.contains(&suspect) {
+        format!("expected two regions, such as {}-{}", names[0], names[names.len() - 1])
+    } else {
+        format!("there is no region {suspect:?}; {}", offered(suspect, names))
     }
 }
 

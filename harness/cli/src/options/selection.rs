@@ -1,24 +1,22 @@
 //! Selects the runs that the command line or a suite file asks for: systems, modes, workloads, faults and seeds.
 
+mod combinations;
 mod placement;
-
-use std::collections::BTreeSet;
 
 use clap::Args;
 use clap::builder::{StringValueParser, TypedValueParser};
 use shakedown_engine::catalogue::{Deployed, Network, Pairing};
-use shakedown_processes::{ComposeName, Definition, INCLUDED, Origin};
-use shakedown_results::plural;
+use shakedown_processes::{ComposeName, Definition, Origin};
 use shakedown_simulator::faults::{Group, Injector, Kind};
 use shakedown_simulator::plan::MAX_NODES;
-use shakedown_simulator::search::{Rollout, Scenario, USUAL_CLIENTS, is_damaging, programs};
-use shakedown_system::{DefectInfo, ModeInfo, SystemInfo};
+use shakedown_simulator::search::{Rollout, Scenario, programs};
+use shakedown_system::ModeInfo;
 
-use super::durations::simulated_time;
+use super::real;
 use super::regions::regions;
-use super::{limits, real};
 use crate::options::list::unknown;
 use crate::output::CliError;
+use combinations::combinations;
 
 // The options that describe a run, except for the seeds.
 #[derive(Args, Clone)]
@@ -119,10 +117,7 @@ pub(crate) fn nodes_for_defect(defect: &str) -> Option<u32> {
     NODES_OF_DEFECTS.iter().find(|(name, _)| *name == defect).map(|(_, nodes)| *nodes)
 }
 
-/// A system with a workload, and the settings of its runs.
-pub(crate) type Wanted<'a> = (&'a dyn Pairing, Scenario);
-
-/// Like [`Wanted`], in the regions that the user asked for.
+/// A system with a workload in the regions that the user asked for, and the settings of its runs.
 pub(crate) type Selected<'a> = (Deployed<'a>, Scenario);
 
 /// Splits `raft-kv/log` into the system and the mode. The system may be the path of a file.
@@ -222,207 +217,6 @@ pub(crate) fn wanted<'a>(
     match refusals.into_iter().next() {
         Some(problem) if selected.is_empty() || arguments.system.is_some() => Err(CliError(problem)),
         _ => Ok(selected),
-    }
-}
-
-fn combinations<'a>(
-    arguments: &ScenarioArguments,
-    pairings: &'a [Box<dyn Pairing>],
-) -> Result<Vec<Wanted<'a>>, CliError> {
-    let of_system = pairings_of(arguments.system.as_deref(), pairings)?;
-    let stop_ms = simulated_time(&arguments.time)?;
-    let operations = arguments.operations.map(|operations| operations as usize);
-    let each = Scenario { stop_ms, operations, ..Scenario::new("", "") }.operations_per_client();
-    limits::check_options(arguments.nodes, arguments.clients.unwrap_or(USUAL_CLIENTS), each as u64)?;
-    let rollout = arguments.rollout.as_deref().map(rollout_named).transpose()?;
-    let least_nodes = least_nodes(arguments)?;
-    let needed = || workload_for_defect(arguments.defect.as_deref()?);
-    let workload = arguments.workload.as_deref().or_else(needed);
-    // The default suite runs each mode with the first workload that judges it. So does the search for a defect.
-    let takes_first = is_default_suite(arguments) || arguments.defect.is_some() && arguments.workload.is_none();
-    let mut wanted: Vec<Wanted<'_>> = Vec::new();
-    let mut not_upgraded = Vec::new();
-    for pairing in &of_system {
-        let system = pairing.system();
-        let defect = system.defects.iter().find(|defect| Some(defect.name) == arguments.defect.as_deref());
-        if workload.is_some_and(|workload| workload != pairing.workload())
-            || defect.is_none() && arguments.defect.is_some()
-        {
-            continue;
-        }
-        check_mode_of_defect(arguments.mode.as_deref(), defect, system)?;
-        let asked = arguments.mode.as_deref().or(defect.map(|defect| defect.mode));
-        for mode in system.modes.iter().filter(|mode| asked.is_none_or(|asked| asked == mode.name)) {
-            let rollout = rollout.or(defect.and_then(|defect| Rollout::needed_for(defect.name, system)));
-            if let Some(problem) = rollout.and_then(|rollout| rollout.refusal(&system.name, mode)) {
-                if arguments.system.is_some() {
-                    return Err(CliError(format!("--rollout: {problem}")));
-                }
-                not_upgraded.push(problem);
-                continue;
-            }
-            let is_new = |(_, known): &Wanted<'_>| (&known.system, &known.mode) != (&system.name, &mode.name);
-            // Real runs take long, so a further workload runs only for a claim that the earlier ones can't judge.
-            let earlier = || wanted.iter().filter_map(|(pairing, _)| pairing.system().mode(&mode.name));
-            let is_covered = || mode.claims.iter().all(|claim| earlier().any(|known| known.claims.contains(claim)));
-            if (takes_first || pairing.is_real() && is_covered()) && !wanted.iter().all(is_new) {
-                continue;
-            }
-            let scenario = Scenario {
-                nodes: arguments.nodes.or(least_nodes),
-                stop_ms,
-                ..scenario_of(arguments, *pairing, mode, rollout)?
-            };
-            wanted.push((*pairing, scenario));
-        }
-    }
-    let modes = || wanted.iter().filter_map(|(pairing, scenario)| pairing.system().mode(&scenario.mode));
-    let is_judged = |name: &&String| modes().flat_map(|mode| &mode.claims).any(|claim| claim.name() == *name);
-    if let Some((name, workload)) = arguments.claim.iter().find(|name| !is_judged(name)).zip(workload) {
-        return Err(CliError(format!("--claim {name}: the workload {workload} can't judge it")));
-    }
-    if wanted.is_empty() { Err(nothing_to_run(arguments, &of_system, not_upgraded)) } else { Ok(wanted) }
-}
-
-/// The pairings of a system, or all of them.
-fn pairings_of<'a>(system: Option<&str>, pairings: &'a [Box<dyn Pairing>]) -> Result<Vec<&'a dyn Pairing>, CliError> {
-    let all = pairings.iter().map(|pairing| &**pairing);
-    let found: Vec<&dyn Pairing> =
-        all.filter(|pairing| system.map_or(!pairing.is_real(), |system| system == pairing.system().name)).collect();
-    match system {
-        Some(system) if found.is_empty() => {
-            let mut names: Vec<&str> = pairings.iter().map(|pairing| pairing.system().name.as_str()).collect();
-            names.dedup();
-            names.extend(INCLUDED.map(|(name, _)| name));
-            Err(unknown("system", system, &names))
-        }
-        _ => Ok(found),
-    }
-}
-
-/// The least number of nodes with which the planted defect has an effect.
-///
-/// # Errors
-/// If the user asked for fewer nodes.
-fn least_nodes(arguments: &ScenarioArguments) -> Result<Option<u32>, CliError> {
-    let Some(defect) = &arguments.defect else { return Ok(None) };
-    let least = nodes_for_defect(defect);
-    match (least, arguments.nodes) {
-        (Some(least), Some(nodes)) if nodes < least => Err(CliError(format!(
-            "the defect {defect} has no effect with {}; expected --nodes {least} or more, or no --nodes",
-            plural(nodes as usize, "node")
-        ))),
-        _ => Ok(least),
-    }
-}
-
-/// Checks that the requested mode of a system executes the planted defect.
-fn check_mode_of_defect(mode: Option<&str>, defect: Option<&DefectInfo>, system: &SystemInfo) -> Result<(), CliError> {
-    match (mode, defect) {
-        (Some(mode), Some(defect)) if mode != defect.mode && system.mode(mode).is_some() => {
-            let (name, right) = (defect.name, defect.mode);
-            Err(CliError(format!(
-                "mode {mode} never executes the defect {name}; expected --mode {right}, or no --mode"
-            )))
-        }
-        _ => Ok(()),
-    }
-}
-
-fn scenario_of(
-    arguments: &ScenarioArguments,
-    pairing: &dyn Pairing,
-    mode: &ModeInfo,
-    rollout: Option<Rollout>,
-) -> Result<Scenario, CliError> {
-    let list = arguments.faults.as_str();
-    let mut faults = faults(list, pairing, mode, Refused::Error)?;
-    if let Some(kinds) = &mut faults {
-        match rollout {
-            Some(rollout) => without_damage(kinds, list, rollout)?,
-            None => can_change_versions(kinds)?,
-        }
-    }
-    let scenario = Scenario {
-        defect: arguments.defect.clone(),
-        clients: arguments.clients.unwrap_or(USUAL_CLIENTS),
-        operations: arguments.operations.map(|operations| operations as usize),
-        faults,
-        heal_all: arguments.heal_all,
-        ..Scenario::new(&pairing.system().name, &mode.name)
-    };
-    Ok(scenario.with_rollout(rollout))
-}
-
-/// Explains why no combination of system, mode and workload fits: a name is unknown, or they do not fit together.
-fn nothing_to_run(
-    arguments: &ScenarioArguments,
-    of_system: &[&dyn Pairing],
-    mut not_upgraded: Vec<String>,
-) -> CliError {
-    let systems = || of_system.iter().map(|pairing| pairing.system());
-    let mut workloads: Vec<&str> = Vec::new();
-    for pairing in of_system {
-        if !workloads.contains(&pairing.workload()) {
-            workloads.push(pairing.workload());
-        }
-    }
-    let modes = systems().flat_map(|system| &system.modes).map(|mode| mode.name.as_str());
-    let defects = systems().flat_map(|system| &system.defects).map(|defect| defect.name);
-    let names = [
-        ("workload", &arguments.workload, workloads),
-        ("defect", &arguments.defect, sorted(defects)),
-        ("mode", &arguments.mode, sorted(modes)),
-    ];
-    for (what, asked, known) in names {
-        if let Some(asked) = asked
-            && !known.contains(&asked.as_str())
-        {
-            return unknown(what, asked, &known);
-        }
-    }
-    not_upgraded.dedup();
-    if !not_upgraded.is_empty() {
-        return CliError(format!("--rollout: {}", not_upgraded.join(", ")));
-    }
-    let is_of_mode =
-        |pairing: &&&dyn Pairing| arguments.mode.as_ref().is_none_or(|mode| pairing.system().mode(mode).is_some());
-    let served = sorted(of_system.iter().filter(is_of_mode).map(|pairing| pairing.workload()));
-    let names: Vec<&str> = [&arguments.system, &arguments.mode].into_iter().flatten().map(String::as_str).collect();
-    let of = if names.is_empty() { String::new() } else { format!(" of {}", names.join(" ")) };
-    CliError(format!("nothing to run: the workloads{of} are {}", served.join(", ")))
-}
-
-/// Sorts names and removes duplicates.
-fn sorted<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
-    names.collect::<BTreeSet<&str>>().into_iter().collect()
-}
-
-/// Removes faults that destroy data if the strategy does not allow them. Such faults may have come from a group.
-///
-/// # Errors
-/// If the list names such a fault.
-fn without_damage(kinds: &mut Vec<&'static str>, list: &str, rollout: Rollout) -> Result<(), CliError> {
-    if rollout.allows_damage() {
-        return Ok(());
-    }
-    if let Some(kind) = list.split(',').map(str::trim).find(|name| is_damaging(name)) {
-        let rollout = rollout.name();
-        return Err(CliError(format!(
-            "--faults {kind}: not possible with --rollout {rollout}, which may leave one copy of the data in the cluster"
-        )));
-    }
-    kinds.retain(|kind| !is_damaging(kind));
-    Ok(())
-}
-
-/// Checks that the faults include an upgrade if they include a rollback or a feature flag.
-fn can_change_versions(kinds: &[&str]) -> Result<(), CliError> {
-    match kinds.iter().find(|kind| matches!(**kind, "rollback" | "flag")) {
-        Some(kind) if !kinds.contains(&"upgrade") => {
-            Err(CliError(format!("--faults {kind}: no node runs a newer version; add upgrade, or --rollout any")))
-        }
-        _ => Ok(()),
     }
 }
 

@@ -88,30 +88,34 @@ pub(crate) fn read<'a>(
     let text = std::fs::read_to_string(file).map_err(|error| CliError(format!("{name}: {error}")))?;
     // Editors on Windows begin files with a byte order mark.
     let text = text.trim_start_matches('\u{feff}');
-    let line_at = |offset: usize| text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1;
     let suite: Suite = toml::from_str(text).map_err(|error| {
-        let line = line_at(error.span().map_or(0, |span| span.start));
+        let line = line_at(text, error.span().map_or(0, |span| span.start));
         CliError(format!("{name}:{line}: {}", error.message().trim_end()))
     })?;
-    let (mut all, mut names) = (Vec::new(), HashSet::new());
+
+    let mut all = Vec::new();
     for row in suite.run {
-        let line = line_at(row.span().start);
-        let trouble = |error: &dyn std::fmt::Display| CliError(format!("{name}:{line}: {error}"));
-        let of_row = wanted(&ScenarioArguments::for_row(row.into_inner(), file), pairings)
-            .map_err(|CliError(error)| trouble(&error))?;
+        let line = line_at(text, row.span().start);
+        let arguments = ScenarioArguments::for_row(row.into_inner(), file);
+        let of_row =
+            wanted(&arguments, pairings).map_err(|CliError(error)| CliError(format!("{name}:{line}: {error}")))?;
         for (pairing, mut scenario) in of_row {
             scenario.place = Some(Place { file: path_in_repository(file), line: line as u32 });
-            // Rows may overlap: each run is done once.
-            let name = pairing.run_name(&scenario, "0");
-            if names.insert(name) {
-                all.push((pairing, scenario));
-            }
+            all.push((pairing, scenario));
         }
     }
-    match all.is_empty() {
-        true => Err(CliError(format!("{name}: there is nothing to run: expected at least one [[run]]"))),
-        false => Ok((all, suite.seeds)),
+    if all.is_empty() {
+        return Err(CliError(format!("{name}: there is nothing to run: expected at least one [[run]]")));
     }
+
+    // Rows may overlap: each run is done once.
+    let mut run_names = HashSet::new();
+    all.retain(|(pairing, scenario)| run_names.insert(pairing.run_name(scenario, "0")));
+    Ok((all, suite.seeds))
+}
+
+fn line_at(text: &str, offset: usize) -> usize {
+    text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1
 }
 
 /// The path from the root of the Git repository, which code scanning and annotations expect. Outside a repository, the

@@ -1,5 +1,7 @@
 //! The text of `plan.json`.
 
+use std::str::CharIndices;
+
 use shakedown_simulator::plan::Plan;
 
 /// The beginnings of a client and of a plan.
@@ -16,52 +18,53 @@ pub(crate) fn break_lines(json: &str) -> String {
     let mut out = String::with_capacity(json.len() * 5 / 4);
     // For each open bracket: true if its items get their own lines.
     let mut open: Vec<bool> = Vec::new();
-    let (mut in_text, mut escaped) = (false, false);
-    let new_line = |out: &mut String, depth: usize| {
-        out.push('\n');
-        out.extend(std::iter::repeat_n(' ', depth));
-    };
-    for (at, c) in json.char_indices() {
-        if in_text {
-            out.push(c);
-            in_text = escaped || c != '"';
-            escaped = !escaped && c == '\\';
-            continue;
+
+    let mut chars = json.char_indices();
+    while let Some((at, c)) = chars.next() {
+        if matches!(c, ']' | '}') {
+            let was_wide = open.pop() == Some(true);
+            if was_wide && !json[..at].ends_with(['[', '{']) {
+                new_line(&mut out, open.len());
+            }
         }
+
+        out.push(c);
         match c {
-            '"' => {
-                in_text = true;
-                out.push(c);
-            }
+            '"' => copy_rest_of_string(&mut chars, &mut out),
             '[' | '{' => {
-                let next = json.as_bytes().get(at + 1).copied();
-                // These are the plan itself, its lists of objects, and each client's list of operations.
-                let wide = open.last().copied().unwrap_or(true)
-                    && (open.is_empty()
-                        || next == Some(b'{')
-                        || WIDE.iter().any(|start| json[at..].starts_with(start)));
-                open.push(wide);
-                out.push(c);
-                if wide && !matches!(next, Some(b']' | b'}')) {
+                let is_wide = is_wide(&json[at..], &open);
+                open.push(is_wide);
+                if is_wide && !json[at + 1..].starts_with([']', '}']) {
                     new_line(&mut out, open.len());
                 }
             }
-            ']' | '}' => {
-                let wide = open.pop().unwrap_or(false);
-                if wide && !matches!(json.as_bytes()[at - 1], b'[' | b'{') {
-                    new_line(&mut out, open.len());
-                }
-                out.push(c);
-            }
-            ',' => {
-                out.push(c);
-                if open.last().copied().unwrap_or(false) {
-                    new_line(&mut out, open.len());
-                }
-            }
-            _ => out.push(c),
+            ',' if open.last() == Some(&true) => new_line(&mut out, open.len()),
+            _ => {}
         }
     }
+
     out.push('\n');
     out
+}
+
+/// True for the plan itself, its lists of objects, and each client's list of operations. `rest` begins with the bracket.
+fn is_wide(rest: &str, open: &[bool]) -> bool {
+    let Some(&is_parent_wide) = open.last() else { return true };
+    is_parent_wide && (rest[1..].starts_with('{') || WIDE.iter().any(|start| rest.starts_with(start)))
+}
+
+fn copy_rest_of_string(chars: &mut CharIndices<'_>, out: &mut String) {
+    let mut is_escaped = false;
+    for (_, c) in chars {
+        out.push(c);
+        if c == '"' && !is_escaped {
+            return;
+        }
+        is_escaped = c == '\\' && !is_escaped;
+    }
+}
+
+fn new_line(out: &mut String, depth: usize) {
+    out.push('\n');
+    out.extend(std::iter::repeat_n(' ', depth));
 }

@@ -330,17 +330,9 @@ impl Judgement {
             match one {
                 Check::Claim { claim, judge, .. } => judged.claims.push((*claim, judge(&execution.history, &BUDGET))),
                 Check::Levels(subject) => {
-                    let question = Question::new(*subject, Consistency::Fingerprint);
-                    match check(&execution.history, &Question { quiet: execution.quiet, ..question }, for_levels) {
-                        Ok(answer) => {
-                            if let Verdict::Unknown(Undecided { reason }) = answer.verdict() {
-                                judged.gave_up = Some(reason.clone());
-                            }
-                            judged.figures.extend(answer.figures());
-                            judged.fingerprint.extend(answer.into_fingerprint());
-                        }
-                        Err(error) => judged.misfit = Some(error.to_string()),
-                    }
+                    let question =
+                        Question { quiet: execution.quiet, ..Question::new(*subject, Consistency::Fingerprint) };
+                    judged.add_levels(&execution.history, &question, for_levels);
                 }
             }
         }
@@ -349,6 +341,19 @@ impl Judgement {
             judged.add_earlier(*claim, verdict);
         }
         judged
+    }
+
+    fn add_levels(&mut self, history: &History, question: &Question, budget: &Budget) {
+        match check(history, question, budget) {
+            Ok(answer) => {
+                if let Verdict::Unknown(Undecided { reason }) = answer.verdict() {
+                    self.gave_up = Some(reason.clone());
+                }
+                self.figures.extend(answer.figures());
+                self.fingerprint.extend(answer.into_fingerprint());
+            }
+            Err(error) => self.misfit = Some(error.to_string()),
+        }
     }
 
     /// Adds a violation that the probes may have repaired.

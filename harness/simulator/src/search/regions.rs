@@ -18,15 +18,21 @@ pub(crate) fn cut_off(plan: &mut Plan, own: usize) {
         return;
     }
 
-    let hosts = |region: &Region| [&region.nodes[..], &[region.clients()]].concat();
-    let is_plain = |name: &String| plan.nodes[..own].contains(name) || is_of_clients(name);
     for fault in plan.faults.iter_mut().filter(|fault| fault.lasts_ms < LASTING_MS) {
         let FaultKind::Partition(partition) = &mut fault.fault else { continue };
+        if !partition.sides.iter().flatten().all(|name| plan.nodes[..own].contains(name) || is_of_clients(name)) {
+            continue;
+        }
+
         let mut chance = Seed(fault.seed).stream("region");
-        if partition.sides.iter().flatten().all(is_plain) && chance.random_bool(0.5) {
+        if chance.random_bool(0.5) {
             let lost = *populated.choose(&mut chance).expect("there are two regions");
-            partition.sides =
-                vec![hosts(lost), regions.iter().filter(|other| *other != lost).flat_map(hosts).collect()];
+            let others = regions.iter().filter(|other| *other != lost);
+            partition.sides = vec![hosts(lost), others.flat_map(hosts).collect()];
         }
     }
+}
+
+fn hosts(region: &Region) -> Vec<String> {
+    [&region.nodes[..], &[region.clients()]].concat()
 }

@@ -1,5 +1,6 @@
 //! A simulated disk. A power loss removes data that was not synced, and may leave a torn write.
 
+mod damage;
 mod fault;
 pub mod file_system;
 pub(crate) mod files;
@@ -255,46 +256,9 @@ impl SimulatedDisk {
     /// Starts a fault. One-time faults take effect immediately.
     pub fn start_fault(&self, fault: u32, what: DiskFault, mut chance: Xoshiro256PlusPlus) {
         let mut state = self.state();
-        let State { files, names, removed, file_system, effects, is_replacement, .. } = &mut *state;
         match what {
-            DiskFault::Rot(bits) => {
-                'bits: for _ in 0..bits {
-                    let kept: Vec<&mut File> = files.values_mut().filter(|file| file.durable > 0).collect();
-                    let lengths = kept.iter().map(|file| file.durable);
-                    let total: usize =
-                        lengths.chain(file_system.files().map(|inode| inode.content().durable_length())).sum();
-                    let mut at = if total == 0 { continue } else { chance.random_range(0..total) };
-                    let bit = chance.random_range(0..8);
-                    effects.push((fault, "bits flipped", 1));
-                    for file in kept {
-                        if at < file.durable {
-                            file.content[at] ^= 1 << bit;
-                            continue 'bits;
-                        }
-                        at -= file.durable;
-                    }
-                    for inode in file_system.files() {
-                        let mut content = inode.content();
-                        if at < content.durable_length() {
-                            content.flip(at, bit);
-                            continue 'bits;
-                        }
-                        at -= content.durable_length();
-                    }
-                }
-            }
-            DiskFault::LostEntry => {
-                if let Some((name, _)) = files.pop_last() {
-                    names.remove(&name);
-                    removed.remove(&name);
-                    // A disk that is empty, now or after a power loss, counts as replaced. An operator would notice that.
-                    *is_replacement |= files.is_empty() || names.is_empty();
-                    effects.push((fault, "files lost", 1));
-                } else if file_system.lose_last() {
-                    *is_replacement |= file_system.files().next().is_none();
-                    effects.push((fault, "files lost", 1));
-                }
-            }
+            DiskFault::Rot(bits) => (0..bits).for_each(|_| state.flip_durable_bit(fault, &mut chance)),
+            DiskFault::LostEntry => state.lose_last_file(fault),
             lasting => state.faults.push(ActiveFault { id: fault, what: lasting, chance }),
         }
     }

@@ -10,8 +10,8 @@ use chrono::DateTime;
 use http_body_util::Full;
 use hyper::body::Bytes;
 use hyper::header::{
-    CONTENT_RANGE, CONTENT_TYPE, ETAG, HeaderValue, IF_MATCH, IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_UNMODIFIED_SINCE,
-    LAST_MODIFIED, RANGE,
+    CONTENT_RANGE, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, IF_MATCH, IF_MODIFIED_SINCE, IF_NONE_MATCH,
+    IF_UNMODIFIED_SINCE, LAST_MODIFIED, RANGE,
 };
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, Response, StatusCode};
@@ -111,32 +111,35 @@ async fn delete_all(
 
 /// The answer to a request whose condition does not hold.
 fn refusal(request: &Parts, object: Option<&Object>) -> Option<Answer> {
-    let names = |header| {
-        let tags = request.headers.get(header)?.to_str().ok()?;
-        let is_named = |object: &Object| {
-            tags.split(',')
-                .map(str::trim)
-                .any(|tag| tag == "*" || tag.trim_matches('"') == object.tag.trim_matches('"'))
-        };
-        Some(object.is_some_and(is_named))
-    };
-    let is_read = matches!(request.method, Method::GET | Method::HEAD);
-    let is_unchanged = |header| {
-        let since = DateTime::parse_from_rfc2822(request.headers.get(header)?.to_str().ok()?).ok()?;
-        is_read.then_some(object?.changed.as_secs() as i64 <= since.timestamp())
-    };
     // An ETag takes precedence over a date (RFC 9110, section 13.2.2).
-    match (
-        names(IF_MATCH).or(is_unchanged(IF_UNMODIFIED_SINCE)),
-        names(IF_NONE_MATCH).or(is_unchanged(IF_MODIFIED_SINCE)),
-    ) {
+    let is_required = has_tag(request, IF_MATCH, object).or(is_unchanged(request, IF_UNMODIFIED_SINCE, object));
+    let is_excluded = has_tag(request, IF_NONE_MATCH, object).or(is_unchanged(request, IF_MODIFIED_SINCE, object));
+
+    match (is_required, is_excluded) {
         (Some(false), _) if object.is_none() => Some(missing()),
-        (None | Some(true), Some(true)) if is_read => Some(answer(StatusCode::NOT_MODIFIED, Bytes::new())),
+        (None | Some(true), Some(true)) if is_read(request) => Some(answer(StatusCode::NOT_MODIFIED, Bytes::new())),
         (Some(false), _) | (_, Some(true)) => {
             Some(problem(StatusCode::PRECONDITION_FAILED, "PreconditionFailed", "the condition does not hold"))
         }
         _ => None,
     }
+}
+
+/// True if the object exists, and has one of the ETags in a header. Returns `None` without a readable header.
+fn has_tag(request: &Parts, header: HeaderName, object: Option<&Object>) -> Option<bool> {
+    let tags = request.headers.get(header)?.to_str().ok()?;
+    let Some(object) = object else { return Some(false) };
+    Some(tags.split(',').map(str::trim).any(|tag| tag == "*" || tag.trim_matches('"') == object.tag.trim_matches('"')))
+}
+
+/// True if the object has not changed since the date in a header. A date counts only for a read of an existing object.
+fn is_unchanged(request: &Parts, header: HeaderName, object: Option<&Object>) -> Option<bool> {
+    let since = DateTime::parse_from_rfc2822(request.headers.get(header)?.to_str().ok()?).ok()?;
+    is_read(request).then_some(object?.changed.as_secs() as i64 <= since.timestamp())
+}
+
+fn is_read(request: &Parts) -> bool {
+    matches!(request.method, Method::GET | Method::HEAD)
 }
 
 fn read(object: &Object, request: &Parts) -> Answer {

@@ -1,6 +1,6 @@
 //! Labels a JSON message with its type and its scalar fields.
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 use shakedown_results::record::traffic::Label;
 
 use super::label;
@@ -66,6 +66,11 @@ fn is_variant(name: &str) -> bool {
     name.starts_with(|c: char| c.is_ascii_uppercase()) && name.chars().all(|c| c.is_ascii_alphanumeric())
 }
 
+fn word(name: &str, value: &Value) -> String {
+    let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    if name.is_empty() { text } else { format!("{name}={}", label::shortened(&text, VALUE_LENGTH)) }
+}
+
 #[derive(Default)]
 struct Summary {
     kind: Option<String>,
@@ -75,30 +80,35 @@ struct Summary {
 impl Summary {
     /// The recursion is bounded, because the parser limits the depth.
     fn add(&mut self, name: &str, value: &Value) {
+        if self.words.len() >= FIELDS {
+            return;
+        }
+        if label::is_credential(name) {
+            self.words.push(format!("{name}={}", label::HIDDEN));
+            return;
+        }
+
         match value {
-            _ if self.words.len() >= FIELDS => {}
-            _ if label::is_credential(name) => self.words.push(format!("{name}={}", label::HIDDEN)),
-            Value::Object(fields) if !fields.is_empty() => {
-                for (field, value) in fields {
-                    let is_outermost = name.is_empty() && self.kind.is_none() && self.words.is_empty();
-                    let is_tag = fields.len() == 1 && (is_variant(field) || is_outermost && value.is_object());
-                    match value {
-                        Value::String(kind) if TYPE_FIELDS.contains(&&**field) => self.add_kind(kind),
-                        _ if is_tag => {
-                            self.add_kind(field);
-                            self.add("", value);
-                        }
-                        _ => self.add(field, value),
-                    }
-                }
-            }
+            Value::Object(fields) if !fields.is_empty() => self.add_fields(name, fields),
             Value::Array(elements) if !name.is_empty() && elements.iter().any(Value::is_object) => {
                 self.words.push(format!("{name}={}", elements.len()));
             }
-            _ => {
-                let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-                let named = || format!("{name}={}", label::shortened(&text, VALUE_LENGTH));
-                self.words.push(if name.is_empty() { text.clone() } else { named() });
+            _ => self.words.push(word(name, value)),
+        }
+    }
+
+    fn add_fields(&mut self, name: &str, fields: &Map<String, Value>) {
+        let is_outermost = name.is_empty() && self.kind.is_none() && self.words.is_empty();
+        for (field, value) in fields {
+            // serde writes a variant with content as an object whose only field has the name of the variant.
+            let is_tag = fields.len() == 1 && (is_variant(field) || is_outermost && value.is_object());
+            match value {
+                Value::String(kind) if TYPE_FIELDS.contains(&&**field) => self.add_kind(kind),
+                _ if is_tag => {
+                    self.add_kind(field);
+                    self.add("", value);
+                }
+                _ => self.add(field, value),
             }
         }
     }

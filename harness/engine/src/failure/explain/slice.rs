@@ -108,27 +108,34 @@ impl<'a> Slice<'a> {
         Some(Slice { topic: slice.topic(&cause.evidence), ..slice })
     }
 
-    /// The subjects of the proof's requests, and those that the evidence names, or else those of the roots. A root without
-    /// subjects only passes on the work of its batch, which may otherwise be about anything.
+    /// The subjects of the proof's requests, and those that the evidence names, or else those of the roots.
     fn topic(&self, evidence: &[TraceLine]) -> BTreeSet<Subject> {
-        let named = |line| NOUNS.iter().filter_map(move |(field, noun)| Some((*noun, number(line, field)?)));
-        let mut topic = BTreeSet::from_iter(evidence.iter().flat_map(named));
-
+        let mut topic = BTreeSet::from_iter(evidence.iter().flat_map(subjects_in));
         if topic.is_empty() {
-            for root in self.roots.iter().map(|root| &self.steps[*root]) {
-                let batch = root.causes.iter().map(|cause| &self.steps[*cause]).filter(|cause| cause.node == root.node);
-                match &root.subjects[..] {
-                    [] => topic.extend(batch.flat_map(|step| &step.subjects)),
-                    own => topic.extend(own),
-                }
-            }
+            topic = self.subjects_of_roots();
         }
 
-        // A request that only takes a place in a log, such as one for a session, is not what its operation is about.
-        let names_more = |step: &&Step| step.subjects.iter().any(|(noun, _)| *noun != "index");
-        let requests = self.steps.iter().filter(|step| self.serves_proof(step));
-        topic.extend(requests.filter(names_more).flat_map(|step| &step.subjects));
+        for request in self.steps.iter().filter(|step| self.serves_proof(step)) {
+            // A request that only takes a place in a log, such as one for a session, is not what its operation is about.
+            if request.subjects.iter().any(|(noun, _)| *noun != "index") {
+                topic.extend(&request.subjects);
+            }
+        }
         topic
+    }
+
+    /// A root without subjects only passes on the work of its batch, which may otherwise be about anything.
+    fn subjects_of_roots(&self) -> BTreeSet<Subject> {
+        let mut subjects = BTreeSet::new();
+        for root in self.roots.iter().map(|root| &self.steps[*root]) {
+            if root.subjects.is_empty() {
+                let batch = root.causes.iter().map(|cause| &self.steps[*cause]).filter(|cause| cause.node == root.node);
+                subjects.extend(batch.flat_map(|step| &step.subjects));
+            } else {
+                subjects.extend(&root.subjects);
+            }
+        }
+        subjects
     }
 
     fn input(&self, step: &Step) -> Option<&'a Message> {
@@ -240,6 +247,10 @@ impl<'a> Slice<'a> {
         });
         causes.chain(memory)
     }
+}
+
+fn subjects_in(line: &TraceLine) -> impl Iterator<Item = Subject> {
+    NOUNS.iter().filter_map(|(field, noun)| Some((*noun, number(line, field)?)))
 }
 
 fn number(line: &TraceLine, field: &str) -> Option<u64> {

@@ -74,37 +74,65 @@ impl KeptFailure {
             return Trial { runs: 0, finding: Finding::Unfit(error.to_string()), is_too_wide: false };
         }
 
-        let mut trial = Trial { runs: 0, finding: Finding::Passes, is_too_wide: false };
-        let mut missing = self.needs.clone();
-        let mut has_passed = false;
+        let mut running = RunningTrial::new(self);
         parallel::for_each(
             if repeats(pairing, &self.plan) { threads } else { 1 },
             self.variants(pairing),
             |(nth, plan)| (nth, pairing.run(plan.sealed())),
-            |(nth, run)| {
-                trial.runs += usize::from(run.is_ok());
-                trial.finding = match run {
-                    Ok(run) if run.record.marks.is_accepted => {
-                        trial.finding = Finding::Accepted;
-                        trial.is_too_wide |=
-                            self.accepted.as_ref().is_some_and(|accepted| accepted.is_too_wide_for(&run));
-                        return ControlFlow::Continue(());
-                    }
-                    Ok(run) if run.record.verdict == VerdictWord::Invalid => Finding::Fails(Box::new(run)),
-                    Ok(ref run) if let Some(reason) = run.record.abort_reason() => Finding::Unfit(reason.to_owned()),
-                    Ok(run) => {
-                        has_passed |= run.record.verdict == VerdictWord::Valid;
-                        missing.remove_all_of(&run);
-                        return ControlFlow::Continue(());
-                    }
-                    Err(error) if nth == 0 => Finding::Unfit(error.to_string()),
-                    // A shift has exceeded a limit of plans.
-                    Err(_) => return ControlFlow::Continue(()),
-                };
-                ControlFlow::Break(())
+            |(nth, run)| match run {
+                Ok(run) => running.add(run),
+                Err(error) if nth == 0 => running.stop(Finding::Unfit(error.to_string())),
+                // A shift has exceeded a limit of plans.
+                Err(_) => ControlFlow::Continue(()),
             },
         );
+        running.finish()
+    }
+}
 
+struct RunningTrial<'a> {
+    failure: &'a KeptFailure,
+    trial: Trial,
+    /// The needs of the failure that no run has met so far.
+    missing: Needs,
+    has_passed: bool,
+}
+
+impl RunningTrial<'_> {
+    fn new(failure: &KeptFailure) -> RunningTrial<'_> {
+        let trial = Trial { runs: 0, finding: Finding::Passes, is_too_wide: false };
+        RunningTrial { failure, trial, missing: failure.needs.clone(), has_passed: false }
+    }
+
+    fn add(&mut self, run: JudgedRun) -> ControlFlow<()> {
+        self.trial.runs += 1;
+
+        if run.record.marks.is_accepted {
+            self.trial.finding = Finding::Accepted;
+            self.trial.is_too_wide |=
+                self.failure.accepted.as_ref().is_some_and(|accepted| accepted.is_too_wide_for(&run));
+            return ControlFlow::Continue(());
+        }
+        if run.record.verdict == VerdictWord::Invalid {
+            return self.stop(Finding::Fails(Box::new(run)));
+        }
+        if let Some(reason) = run.record.abort_reason() {
+            return self.stop(Finding::Unfit(reason.to_owned()));
+        }
+
+        self.has_passed |= run.record.verdict == VerdictWord::Valid;
+        self.missing.remove_all_of(&run);
+        ControlFlow::Continue(())
+    }
+
+    fn stop(&mut self, finding: Finding) -> ControlFlow<()> {
+        self.trial.finding = finding;
+        ControlFlow::Break(())
+    }
+
+    /// Rejects a pass that has not tested what the failure needs.
+    fn finish(self) -> Trial {
+        let RunningTrial { mut trial, missing, has_passed, .. } = self;
         if let Finding::Passes = trial.finding {
             let doubt = if has_passed { missing.first() } else { Some("none of its runs could be judged".to_owned()) };
             trial.finding = doubt.map_or(Finding::Passes, Finding::Unfit);
@@ -157,35 +185,11 @@ impl KeptFile {
     /// Runs the failure. `report` gets a failing run that is not accepted, after its reduction, and returns its text.
     pub fn run(&self, pairing: &dyn Pairing, effort: Effort, report: &dyn Fn(&mut JudgedRun) -> String) -> KeptResult {
         let Trial { runs, finding, is_too_wide } = self.failure.try_again(pairing, effort.threads);
-        let all = plural(runs, "run");
-        let migrated = self.failure.plan.course_note().map(|note| format!(". {note}")).unwrap_or_default();
-
-        match (finding, &self.failure.accepted) {
-            (Finding::Unfit(reason), _) => KeptError::new(&self.path, reason).into(),
-            (Finding::Passes, None) => result(&self.path, KeptStatus::Passed, format!("passed {all}{migrated}")),
-            (Finding::Passes, Some(_)) => {
-                let lapse = if repeats(pairing, &self.failure.plan) && migrated.is_empty() {
-                    ", so it accepts nothing"
-                } else {
-                    ""
-                };
-                let advice = "If it is fixed, delete the line `accepted`";
-                result(
-                    &self.path,
-                    KeptStatus::NoLongerFails,
-                    format!("no longer fails in {all}{lapse}{migrated}. {advice}"),
-                )
-            }
-            (Finding::Accepted, accepted) => {
-                let reason = accepted.as_ref().map_or("another file lists its anomalies", |accepted| &accepted.reason);
-                let mut sentence = format!("fails, which is accepted: {reason}");
-                if is_too_wide {
-                    sentence += ". That acceptance is too wide: it covers any role, status and message. To narrow it, \
-                                 run `keep` on this file with --accept";
-                }
-                result(&self.path, KeptStatus::Accepted, sentence)
-            }
-            (Finding::Fails(run), _) => {
+        match finding {
+            Finding::Unfit(reason) => KeptError::new(&self.path, reason).into(),
+            Finding::Passes => self.passed(pairing, runs),
+            Finding::Accepted => self.accepted(is_too_wide),
+            Finding::Fails(run) => {
                 let mut run = self.reduced(pairing, *run, effort);
                 KeptResult {
                     finding: Some(report(&mut run)),
@@ -195,6 +199,31 @@ impl KeptFile {
                 }
             }
         }
+    }
+
+    fn passed(&self, pairing: &dyn Pairing, runs: usize) -> KeptResult {
+        let all = plural(runs, "run");
+        let migrated = self.failure.plan.course_note().map(|note| format!(". {note}")).unwrap_or_default();
+        if self.failure.accepted.is_none() {
+            return result(&self.path, KeptStatus::Passed, format!("passed {all}{migrated}"));
+        }
+
+        let has_lapsed = repeats(pairing, &self.failure.plan) && migrated.is_empty();
+        let lapse = if has_lapsed { ", so it accepts nothing" } else { "" };
+        let sentence = format!("no longer fails in {all}{lapse}{migrated}. If it is fixed, delete the line `accepted`");
+        result(&self.path, KeptStatus::NoLongerFails, sentence)
+    }
+
+    fn accepted(&self, is_too_wide: bool) -> KeptResult {
+        let accepted = self.failure.accepted.as_ref();
+        let reason = accepted.map_or("another file lists its anomalies", |accepted| &accepted.reason);
+
+        let mut sentence = format!("fails, which is accepted: {reason}");
+        if is_too_wide {
+            sentence += ". That acceptance is too wide: it covers any role, status and message. To narrow it, run \
+                         `keep` on this file with --accept";
+        }
+        result(&self.path, KeptStatus::Accepted, sentence)
     }
 
     fn reduced(&self, pairing: &dyn Pairing, run: JudgedRun, effort: Effort) -> JudgedRun {

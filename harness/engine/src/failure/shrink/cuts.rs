@@ -40,28 +40,30 @@ impl Search<'_> {
         self.take_first(ends.map(|at_ms| until(&self.best, *at_ms)).collect());
     }
 
-    /// Tries to keep only the operations that prove the failure, or only those on the same keys. Also keeps the very
-    /// last operation for now, because the faults end when that operation does.
+    /// Tries to keep only the operations that prove the failure, or only those on the same keys.
     pub(crate) fn keep_proof(&mut self) {
         let Some(anomaly) = self.failure.harm_in(&self.best) else { return };
-        let plan = &self.plan;
         let times = invocations(&self.best);
-        let all = || (0..times.len()).flat_map(|client| (0..times[client].len()).map(move |nth| (client, nth)));
-        let last = all().max_by_key(|(client, nth)| times[*client][*nth].at_ms);
+
         let proves = |client: usize, nth: usize| anomaly.operations.contains(&times[client][nth].index);
-        let key_of = |client: usize, nth: usize| plan.clients[client].operations.get(nth)?.operation["key"].as_u64();
-        let keys: BTreeSet<Option<u64>> =
-            all().filter(|(client, nth)| proves(*client, *nth)).map(|(client, nth)| key_of(client, nth)).collect();
-        let on_its_keys = |client, nth| keys.contains(&key_of(client, nth));
-        let begins = begun_ms(&self.best);
-        let only = |stays: &dyn Fn(usize, usize) -> bool| {
-            let mut plan = plan.clone();
-            keep_operations(&mut plan, &times, begins, |client, nth| {
-                nth < times[client].len() && (stays(client, nth) || last == Some((client, nth)))
-            });
-            timings(plan, TIMINGS)
-        };
-        self.take_first(only(&proves).chain(only(&on_its_keys)).collect());
+        let proof = positions(&times).filter(|(client, nth)| proves(*client, *nth));
+        let keys: BTreeSet<Option<u64>> = proof.map(|(client, nth)| key_of(&self.plan, client, nth)).collect();
+
+        let only_proof = self.with_only(&times, proves);
+        let only_keys = self.with_only(&times, |client, nth| keys.contains(&key_of(&self.plan, client, nth)));
+        self.take_first(timings(only_proof, TIMINGS).chain(timings(only_keys, TIMINGS)).collect());
+    }
+
+    /// The plan with the invoked operations for which `stays` is true. The very last operation stays too, because the
+    /// faults end when it does.
+    fn with_only(&self, times: &[Vec<Invoked>], stays: impl Fn(usize, usize) -> bool) -> Plan {
+        let last = positions(times).max_by_key(|(client, nth)| times[*client][*nth].at_ms);
+
+        let mut plan = self.plan.clone();
+        keep_operations(&mut plan, times, begun_ms(&self.best), |client, nth| {
+            nth < times[client].len() && (stays(client, nth) || last == Some((client, nth)))
+        });
+        plan
     }
 
     /// Tries to start the plan later, with the faults that are still active by then. Events long before a failure are
@@ -229,6 +231,15 @@ impl Search<'_> {
             }
         }
     }
+}
+
+/// The client of each invoked operation, and its position among the operations of that client.
+fn positions(times: &[Vec<Invoked>]) -> impl Iterator<Item = (usize, usize)> {
+    times.iter().enumerate().flat_map(|(client, invoked)| (0..invoked.len()).map(move |nth| (client, nth)))
+}
+
+fn key_of(plan: &Plan, client: usize, nth: usize) -> Option<u64> {
+    plan.clients[client].operations.get(nth)?.operation["key"].as_u64()
 }
 
 /// Removes the `skipped_ms` before `from_ms`, with their operations and the faults that are over by then.

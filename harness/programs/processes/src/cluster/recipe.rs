@@ -170,80 +170,38 @@ impl Recipe {
 
     fn new(values: Placeholders<'_>) -> Result<Recipe, Error> {
         let Placeholders { definition, nodes, own, .. } = values;
-        let address = &nodes[own];
         let role = values.role();
         let replica = own - role.among(nodes.len()).start;
         let keys = role.keys(replica);
-        let definition::Node { setup, files, start, sidecars, ready, leader, env, .. } = keys;
+        let node = NodePrograms { values, env: keys.env.unwrap_or_default() };
 
-        let env = env.unwrap_or_default();
-        let on_node = |words: Words| match &role.service {
-            Some(service) => in_container(values, service, expanded(values, &words)?, &env),
-            None => within_reach(values, program(values, &words, &env, &address.directory)?),
-        };
-        let as_printed = |text: &str| values.expand(text).map(|text| definition.secrets.mask(&text).into_owned());
-        let probe = |probe| match probe {
-            definition::Probe { log: Some(text), command: None, output: None } => Ok(Probe::Log(as_printed(&text)?)),
-            definition::Probe { log: None, command: Some(words), output } => {
-                Ok(Probe::Command(on_node(words)?, as_printed(&output.unwrap_or_default())?))
-            }
-            _ => Err(Error::from(Invalid(
-                "`ready` and `leader` need either `log`, or `command` with an optional `output`".to_owned(),
-            ))),
-        };
-        if leader.as_ref().is_some_and(|leader| leader.command.is_none()) {
+        if keys.leader.as_ref().is_some_and(|leader| leader.command.is_none()) {
             return Err(Invalid("`leader` needs a `command`".to_owned()).into());
         }
-        let files = table(values, &files.unwrap_or_default())?;
-        if let Some(name) =
-            files.keys().find(|name| !Path::new(name).components().all(|part| matches!(part, Component::Normal(_))))
-        {
-            return Err(Invalid(format!("the file {name:?} must have a plain path within the data directory")).into());
-        }
-
-        let mut commands = BTreeMap::new();
-        for (name, command) in &definition.commands {
-            if command.role.as_ref().is_none_or(|own| *own == role.name) {
-                let [run, undo, start] =
-                    [&command.run, &command.undo, &command.start].map(|words| words.clone().map(on_node).transpose());
-                commands.insert(name.clone(), OwnCommand { run: run?, undo: undo?, start: start? });
-            }
-        }
+        let files = data_files(values, &keys.files.unwrap_or_default())?;
+        let commands = node.own_commands()?;
 
         // The servers come first, so that no client is built for a server that is missing.
-        let mut servers = Vec::new();
-        if let (None, Some(service)) = (&start, &role.service) {
-            servers.push(in_container(values, service, service.start.clone(), &env)?);
-        }
-        for words in start.into_iter().chain(sidecars.unwrap_or_default()) {
-            servers.push(on_node(words)?);
-        }
-
-        let has_fixed_port =
-            !definition.tests.is_empty() && !values.run.is_exposed && !is_told(address.ports[0], &servers[0], &files);
-        let usual_probe = match &role.service {
-            Some(service) => probe_of_service(values, service, &env)?,
-            None if has_fixed_port => Probe::AnyPort,
-            None => Probe::Port(address.ports[0]),
-        };
+        let servers = node.servers(keys.start, keys.sidecars)?;
+        let usual_probe = node.usual_probe(&servers, &files)?;
 
         let serves = definition.serving_role().name == role.name;
         Ok(Recipe {
             servers,
-            setup: setup.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
-            prepare: keys.prepare.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
-            repair: keys.repair.into_iter().flatten().map(on_node).collect::<Result<_, _>>()?,
+            setup: node.programs(keys.setup)?,
+            prepare: node.programs(keys.prepare)?,
+            repair: node.programs(keys.repair)?,
             role: role.name.clone(),
             replica,
             service: role.service.clone(),
             volumes: volumes(values, &keys.volumes.unwrap_or_default())?,
             files_of_setup: None,
             files,
-            ready: ready.map_or(Ok(usual_probe), probe)?,
-            leader: leader.map(probe).transpose()?,
-            first_start: keys.first_start.map(on_node).transpose()?,
-            version: keys.version.map(on_node).transpose()?,
-            migrate: if role.migrations.is_empty() { None } else { keys.migrate.map(on_node).transpose()? },
+            ready: keys.ready.map_or(Ok(usual_probe), |ready| node.probe(ready))?,
+            leader: keys.leader.map(|leader| node.probe(leader)).transpose()?,
+            first_start: node.optional(keys.first_start.as_ref())?,
+            version: node.optional(keys.version.as_ref())?,
+            migrate: if role.migrations.is_empty() { None } else { node.optional(keys.migrate.as_ref())? },
             restart: keys.restart.unwrap_or_default(),
             exits_after_sigterm: keys.exits_after_sigterm.into_iter().flatten().map(i32::from).collect(),
             children_may_crash: keys.children_may_crash.unwrap_or_default(),
@@ -258,6 +216,91 @@ impl Recipe {
                 .transpose()?,
         })
     }
+}
+
+/// Turns commands of the system file into programs that run on one node, in its container if it has one.
+struct NodePrograms<'a> {
+    values: Placeholders<'a>,
+    env: Table,
+}
+
+impl NodePrograms<'_> {
+    fn program(&self, words: &[String]) -> Result<Program, Error> {
+        let values = self.values;
+        match &values.role().service {
+            Some(service) => in_container(values, service, expanded(values, words)?, &self.env),
+            None => within_reach(values, program(values, words, &self.env, &values.nodes[values.own].directory)?),
+        }
+    }
+
+    fn optional(&self, words: Option<&Words>) -> Result<Option<Program>, Error> {
+        words.map(|words| self.program(words)).transpose()
+    }
+
+    fn programs(&self, commands: Option<Vec<Words>>) -> Result<Vec<Program>, Error> {
+        commands.iter().flatten().map(|words| self.program(words)).collect()
+    }
+
+    fn servers(&self, start: Option<Words>, sidecars: Option<Vec<Words>>) -> Result<Vec<Program>, Error> {
+        let server = match (start, &self.values.role().service) {
+            (None, Some(service)) => Some(in_container(self.values, service, service.start.clone(), &self.env)?),
+            (start, _) => self.optional(start.as_ref())?,
+        };
+        Ok(server.into_iter().chain(self.programs(sidecars)?).collect())
+    }
+
+    fn own_commands(&self) -> Result<BTreeMap<String, OwnCommand>, Error> {
+        let mut commands = BTreeMap::new();
+        for (name, command) in &self.values.definition.commands {
+            if command.role.as_ref().is_none_or(|role| *role == self.values.role().name) {
+                let [run, undo, start] =
+                    [&command.run, &command.undo, &command.start].map(|words| self.optional(words.as_ref()));
+                commands.insert(name.clone(), OwnCommand { run: run?, undo: undo?, start: start? });
+            }
+        }
+        Ok(commands)
+    }
+
+    fn probe(&self, probe: definition::Probe) -> Result<Probe, Error> {
+        match probe {
+            definition::Probe { log: Some(text), command: None, output: None } => {
+                Ok(Probe::Log(self.as_printed(&text)?))
+            }
+            definition::Probe { log: None, command: Some(words), output } => {
+                Ok(Probe::Command(self.program(&words)?, self.as_printed(&output.unwrap_or_default())?))
+            }
+            _ => {
+                let problem = "`ready` and `leader` need either `log`, or `command` with an optional `output`";
+                Err(Invalid(problem.to_owned()).into())
+            }
+        }
+    }
+
+    fn as_printed(&self, text: &str) -> Result<String, DefinitionError> {
+        Ok(self.values.definition.secrets.mask(&self.values.expand(text)?).into_owned())
+    }
+
+    /// The probe of a node without `ready`.
+    fn usual_probe(&self, servers: &[Program], files: &Table) -> Result<Probe, Error> {
+        let Placeholders { definition, nodes, run, own, .. } = self.values;
+        if let Some(service) = &self.values.role().service {
+            return probe_of_service(self.values, service, &self.env);
+        }
+
+        let port = nodes[own].ports[0];
+        let has_fixed_port = !definition.tests.is_empty() && !run.is_exposed && !is_told(port, &servers[0], files);
+        Ok(if has_fixed_port { Probe::AnyPort } else { Probe::Port(port) })
+    }
+}
+
+fn data_files(values: Placeholders<'_>, files: &Table) -> Result<Table, DefinitionError> {
+    let files = table(values, files)?;
+    for name in files.keys() {
+        if !Path::new(name).components().all(|part| matches!(part, Component::Normal(_))) {
+            return Err(Invalid(format!("the file {name:?} must have a plain path within the data directory")));
+        }
+    }
+    Ok(files)
 }
 
 fn probe_of_service(values: Placeholders<'_>, service: &Service, env: &Table) -> Result<Probe, Error> {

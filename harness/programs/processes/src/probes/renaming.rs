@@ -105,29 +105,37 @@ fn pairs(recorded: &Exchange, response: &HttpResponse) -> Vec<(String, String)> 
 fn names_in(request: &HttpRequest, response: &HttpResponse) -> Vec<(String, String)> {
     let mut names = Vec::new();
     for (header, value) in &response.headers {
-        let name = match header.as_str() {
-            "set-cookie" => value.split([';', '=']).nth(1),
-            "location" | "etag" => Some(value.as_str()),
-            _ => None,
-        };
-        names.extend(name.filter(|name| is_name(name)).map(|name| (header.clone(), name.to_owned())));
+        names.extend(name_in_header(header, value).map(|name| (header.clone(), name.to_owned())));
     }
 
-    let text = || Json::from(String::from_utf8_lossy(&response.body).trim());
-    let json = serde_json::from_slice(&response.body).unwrap_or_else(|_| text());
-    for (path, leaf) in leaves(&json) {
+    let body = serde_json::from_slice(&response.body)
+        .unwrap_or_else(|_| Json::from(String::from_utf8_lossy(&response.body).trim()));
+    for (path, leaf) in leaves(&body) {
         match leaf {
             Json::String(text) if is_name(text) => names.push((path, text.clone())),
             // A bare number is too common, so it counts only after the name of its collection.
             Json::Number(id) if request.method == "POST" && is_id(&path) && !path.contains('_') => {
-                let collection =
-                    request.target.split('?').next().and_then(|path| path.split('/').rfind(|part| !part.is_empty()));
-                names.push((path, format!("/{}/{id}", collection.unwrap_or_default())));
+                names.push((path, format!("/{}/{id}", collection(&request.target))));
             }
             _ => {}
         }
     }
     names
+}
+
+fn name_in_header<'a>(header: &str, value: &'a str) -> Option<&'a str> {
+    let name = match header {
+        "set-cookie" => value.split([';', '=']).nth(1)?,
+        "location" | "etag" => value,
+        _ => return None,
+    };
+    is_name(name).then_some(name)
+}
+
+/// The last segment of the path: `orders` for `/api/orders/?page=2`.
+fn collection(target: &str) -> &str {
+    let path = target.split_once('?').map_or(target, |(path, _)| path);
+    path.split('/').rfind(|segment| !segment.is_empty()).unwrap_or_default()
 }
 
 fn is_name(text: &str) -> bool {

@@ -214,19 +214,31 @@ impl Body for Transaction {
             return Err(ProtocolError::WrongOutput("`txn` must have as many steps as the request".to_owned()));
         };
 
-        let found = |(sent, returned): (&Step, &Json)| {
-            let expected = step(sent);
-            let found = match returned.as_array().map(Vec::as_slice) {
-                _ if *returned == expected => Some(Found::Nothing),
-                Some([function, key, value]) if sent.is_read() && [function, key] == [&expected[0], &expected[1]] => {
-                    let list = || value.as_array()?.iter().map(Json::as_i64).collect::<Option<_>>().map(Found::List);
-                    value.as_i64().map(Found::Number).or_else(list)
-                }
-                _ => None,
-            };
-            found.ok_or_else(|| ProtocolError::WrongOutput(format!("{returned} is no result of {expected}")))
-        };
-        self.steps.iter().zip(steps).map(found).collect()
+        self.steps.iter().zip(steps).map(|(sent, returned)| result_of_step(sent, returned)).collect()
+    }
+}
+
+/// A reply repeats each step. Only a read may differ, in its value.
+fn result_of_step(sent: &Step, returned: &Json) -> Result<Found, ProtocolError> {
+    let expected = step(sent);
+    if *returned == expected {
+        return Ok(Found::Nothing);
+    }
+
+    if let Some([function, key, value]) = returned.as_array().map(Vec::as_slice)
+        && sent.is_read()
+        && [function, key] == [&expected[0], &expected[1]]
+        && let Some(found) = number_or_list(value)
+    {
+        return Ok(found);
+    }
+    Err(ProtocolError::WrongOutput(format!("{returned} is no result of {expected}")))
+}
+
+fn number_or_list(value: &Json) -> Option<Found> {
+    match value {
+        Json::Array(elements) => elements.iter().map(Json::as_i64).collect::<Option<_>>().map(Found::List),
+        _ => value.as_i64().map(Found::Number),
     }
 }
 

@@ -180,44 +180,51 @@ impl Nemesis {
     /// Ends the fault on these nodes.
     pub(super) fn end_on(&mut self, at: usize, nodes: Vec<Host>, actions: &mut Vec<Action>) {
         let ActiveFault { planned, effect, began, .. } = &self.faults[at];
-        let (id, seed, effect) = (planned.id, planned.seed, effect.clone());
+        let Fault { id, seed, .. } = *planned;
         let since = self.now - began.unwrap_or(self.now);
+        let Some(effect) = effect.clone() else { return };
+
         for node in nodes {
             match &effect {
-                Some(
-                    Effect::Stop { .. } | Effect::Terminate { .. } | Effect::Install { .. } | Effect::Rolling { .. },
-                ) => self.bring_up(node, actions),
-                Some(Effect::Real { stops, .. }) => {
+                Effect::Stop { .. } | Effect::Terminate { .. } | Effect::Install { .. } | Effect::Rolling { .. } => {
+                    self.bring_up(node, actions);
+                }
+                Effect::Real { stops, .. } => {
                     actions.push(Action::Real { host: node, fault: id, begins: false });
                     if *stops {
                         self.bring_up(node, actions);
                     }
                 }
-                Some(Effect::Twin { .. }) => self.end_twin(node, id, actions),
-                Some(Effect::Pause { rhythm_ms, .. }) => {
+                Effect::Twin { .. } => self.end_twin(node, id, actions),
+                Effect::Pause { rhythm_ms, .. } => {
+                    // In the running phase of a rhythm, the node has been resumed already.
                     if rhythm_ms.is_none_or(|(still, running)| since == 0 || (since - 1) % (still + running) < still) {
                         self.resume(node, actions);
                     }
                 }
-                Some(Effect::Disk { .. }) => actions.push(Action::Disk { node, fault: (id, seed), what: None }),
-                Some(Effect::Clock { fault, .. }) => match *fault {
-                    ClockFault::Jump(by) => actions.push(Action::MoveClock { node, by: -by * MILLISECOND }),
-                    ClockFault::Strobe(by, each_ms) => {
-                        if (since.saturating_sub(1) / each_ms).is_multiple_of(2) {
-                            actions.push(Action::MoveClock { node, by: -by * MILLISECOND });
-                        }
-                    }
-                    ClockFault::Drift(rate) => {
-                        actions.push(Action::SpeedClock { node, factor: 1.0 / rate });
-                        self.record_skew(id, ((rate - 1.0).abs() * since as f64) as u64 / self.timeout_factor);
-                    }
-                    ClockFault::Freeze => {
-                        self.resume_clock(node, actions);
-                        self.record_skew(id, since / self.timeout_factor);
-                    }
-                },
-                Some(Effect::Network(_) | Effect::Repeat { .. } | Effect::Reset { .. }) => {}
-                Some(Effect::Churn | Effect::Burst { .. } | Effect::Operate { .. }) | None => {}
+                Effect::Disk { .. } => actions.push(Action::Disk { node, fault: (id, seed), what: None }),
+                Effect::Clock { fault, .. } => self.restore_clock(node, fault, id, since, actions),
+                Effect::Network(_) | Effect::Repeat { .. } | Effect::Reset { .. } => {}
+                Effect::Churn | Effect::Burst { .. } | Effect::Operate { .. } => {}
+            }
+        }
+    }
+
+    /// Ends the fault of a clock, `since` milliseconds after its start.
+    fn restore_clock(&mut self, node: Host, fault: &ClockFault, id: u32, since: u64, actions: &mut Vec<Action>) {
+        match *fault {
+            // In its odd phases, a strobe shows the correct time already.
+            ClockFault::Strobe(_, each_ms) if !(since.saturating_sub(1) / each_ms).is_multiple_of(2) => {}
+            ClockFault::Jump(by) | ClockFault::Strobe(by, _) => {
+                actions.push(Action::MoveClock { node, by: -by * MILLISECOND });
+            }
+            ClockFault::Drift(rate) => {
+                actions.push(Action::SpeedClock { node, factor: 1.0 / rate });
+                self.record_skew(id, ((rate - 1.0).abs() * since as f64) as u64 / self.timeout_factor);
+            }
+            ClockFault::Freeze => {
+                self.resume_clock(node, actions);
+                self.record_skew(id, since / self.timeout_factor);
             }
         }
     }

@@ -3,7 +3,7 @@
 use std::cell::LazyCell;
 
 use super::held::Held;
-use super::hits::Sent;
+use super::hits::{Hits, Sent};
 use super::{Nemesis, count};
 use crate::faults::LinkRule;
 use crate::simulation::chance::mix;
@@ -32,47 +32,48 @@ impl ActiveRule {
             _ => false,
         }
     }
+
+    /// If this rule drops the message, returns the name under which that is counted.
+    fn drops(&self, sent: Sent, now: u64, hits: &mut Hits) -> Option<&'static str> {
+        match self.rule {
+            LinkRule::Loss(probability) => hits.draw(self, probability, sent).map(|_| "messages lost"),
+            _ => self.cuts(sent.from, sent.to, now).then_some("messages cut off"),
+        }
+    }
+
+    fn delay_ms(&self, sent: Sent, hits: &mut Hits) -> u64 {
+        match &self.rule {
+            LinkRule::Delay(at_most) => hits.draw(self, 1.0, sent).map_or(0, |draw| draw % (at_most + 1)),
+            LinkRule::Reorder { probability, at_most_ms } => {
+                hits.draw(self, *probability, sent).map_or(0, |draw| 1 + mix(&[draw, 1]) % at_most_ms)
+            }
+            LinkRule::Slow { from, to, by_ms } if from.contains(sent.from) || to.contains(sent.to) => *by_ms,
+            _ => 0,
+        }
+    }
 }
 
 impl LinkRules for Nemesis {
     fn delivery(&mut self, from: Host, to: Host, number: u64, datagram: Option<&[u8]>) -> Delivery {
-        let mut late = 0;
         if self.is_healed(from, to) {
             return Delivery::Late(0);
         }
 
         let sent = Sent { from, to, number, kind: self.kind_for_hits(datagram) };
+        let mut late_ms = 0;
         for active in &self.rules {
-            let mut delay = |more: u64| {
-                count(&mut self.faults, active.fault, "messages delayed", u64::from(more > 0));
-                late += more;
-            };
-            match &active.rule {
-                LinkRule::Cut(_) | LinkRule::Flap { .. } if active.cuts(from, to, self.now) => {
-                    count(&mut self.faults, active.fault, "messages cut off", 1);
-                    return Delivery::Lost(active.fault);
-                }
-                LinkRule::Loss(probability) if self.hits.draw(active, *probability, sent).is_some() => {
-                    count(&mut self.faults, active.fault, "messages lost", 1);
-                    return Delivery::Lost(active.fault);
-                }
-                LinkRule::Delay(at_most) => {
-                    delay(self.hits.draw(active, 1.0, sent).map_or(0, |draw| draw % (at_most + 1)))
-                }
-                LinkRule::Reorder { probability, at_most_ms } => {
-                    delay(
-                        self.hits.draw(active, *probability, sent).map_or(0, |draw| 1 + mix(&[draw, 1]) % at_most_ms),
-                    );
-                }
-                LinkRule::Slow { from: slow_from, to: slow_to, by_ms }
-                    if slow_from.contains(from) || slow_to.contains(to) =>
-                {
-                    delay(*by_ms);
-                }
-                _ => {}
+            if let Some(effect) = active.drops(sent, self.now, &mut self.hits) {
+                count(&mut self.faults, active.fault, effect, 1);
+                return Delivery::Lost(active.fault);
+            }
+
+            let delay_ms = active.delay_ms(sent, &mut self.hits);
+            if delay_ms > 0 {
+                count(&mut self.faults, active.fault, "messages delayed", 1);
+                late_ms += delay_ms;
             }
         }
-        Delivery::Late(late)
+        Delivery::Late(late_ms)
     }
 
     fn extra(&mut self, from: Host, to: Host, number: u64, datagram: &[u8]) -> Extra {

@@ -110,7 +110,24 @@ impl Candidate {
 
     /// True if a correct system may lose data when another fault comes on top.
     pub(super) fn is_delicate(&self) -> bool {
-        self.kind.has(Tag::Damages) || self.command.is_some()
+        self.kind.has(Tag::Damages) || self.is_command()
+    }
+
+    fn is_command(&self) -> bool {
+        self.command.is_some()
+    }
+
+    fn is_outage(&self) -> bool {
+        matches!(self.kind, Kind::Pause | Kind::PauseClients | Kind::Partition)
+    }
+
+    /// True for the kinds of [`Theme::Rest`].
+    fn is_other(&self) -> bool {
+        !self.stops() && !matches!(self.kind, Kind::Pause | Kind::Partition)
+    }
+
+    fn stops_or_silences(&self) -> bool {
+        self.stops() || self.silences()
     }
 }
 
@@ -167,41 +184,40 @@ impl Style {
 }
 
 fn faults(theme: Theme, programs: &Programs, chance: &mut Xoshiro256PlusPlus) -> Vec<Candidate> {
-    let mut some = |is: fn(&Candidate) -> bool, most: usize| -> Vec<Candidate> {
-        let all: Vec<&Candidate> = programs.faults.iter().filter(|candidate| is(candidate)).collect();
-        all.sample(chance, most).map(|candidate| (*candidate).clone()).collect()
-    };
-    let is_other =
-        |candidate: &Candidate| !candidate.stops() && !matches!(candidate.kind, Kind::Pause | Kind::Partition);
-    let is_outage =
-        |candidate: &Candidate| matches!(candidate.kind, Kind::Pause | Kind::PauseClients | Kind::Partition);
-    let is_command = |candidate: &Candidate| candidate.command.is_some();
-    let is_death = |candidate: &Candidate| candidate.kind == Kind::Kill;
+    let mut some = |is_wanted: fn(&Candidate) -> bool, most| sample(&programs.faults, is_wanted, most, chance);
 
     let mut groups = match theme {
-        Theme::Stops => vec![some(Candidate::stops, 4), some(|one| one.kind.has(Tag::Kills), 2), some(is_outage, 1)],
+        Theme::Stops => {
+            vec![some(Candidate::stops, 4), some(|one| one.kind.has(Tag::Kills), 2), some(Candidate::is_outage, 1)]
+        }
         Theme::Outages => vec![
-            some(is_outage, 3),
-            some(is_outage, 3),
-            some(|one| one.stops() || one.silences(), 1),
-            some(is_death, 2),
-            some(is_death, 2),
+            some(Candidate::is_outage, 3),
+            some(Candidate::is_outage, 3),
+            some(Candidate::stops_or_silences, 1),
+            some(|one| one.kind == Kind::Kill, 2),
+            some(|one| one.kind == Kind::Kill, 2),
         ],
         // A restart would restore from the disk what a race has lost in memory.
-        Theme::Crowd => {
-            vec![some(is_outage, 2), some(is_other, 1), some(|one| one.command.is_some() && !one.stops(), 1)]
+        Theme::Crowd => vec![
+            some(Candidate::is_outage, 2),
+            some(Candidate::is_other, 1),
+            some(|one| one.is_command() && !one.stops(), 1),
+        ],
+        Theme::Rest => {
+            vec![some(Candidate::is_other, 4), some(Candidate::is_command, 1), some(Candidate::stops_or_silences, 2)]
         }
-        Theme::Rest => vec![some(is_other, 4), some(is_command, 1), some(|one| one.stops() || one.silences(), 2)],
         Theme::Sparse => vec![some(Candidate::kills, 3)],
     };
     if theme != Theme::Crowd {
-        groups.push(some(is_command, 1));
+        groups.push(some(Candidate::is_command, 1));
     }
 
     let mut faults = groups.concat();
     if faults.is_empty() {
         faults = some(|_| true, 4);
     }
+
+    // The first fault of a list gets at least half of the entries.
     if programs.are_listed
         && theme != Theme::Sparse
         && let Some(first) = programs.faults.first()
@@ -210,4 +226,14 @@ fn faults(theme: Theme, programs: &Programs, chance: &mut Xoshiro256PlusPlus) ->
         faults.extend(std::iter::repeat_n(first.clone(), faults.len().max(1)));
     }
     faults
+}
+
+fn sample(
+    all: &[Candidate],
+    is_wanted: fn(&Candidate) -> bool,
+    most: usize,
+    chance: &mut Xoshiro256PlusPlus,
+) -> Vec<Candidate> {
+    let wanted: Vec<&Candidate> = all.iter().filter(|candidate| is_wanted(candidate)).collect();
+    wanted.sample(chance, most).map(|candidate| (*candidate).clone()).collect()
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use shakedown_record::spans::SpanId;
-use turmoil::{Protocol, Segment, SentRef, Sim};
+use turmoil::{LinkIter, Protocol, Segment, SentRef, Sim};
 
 use super::{Engine, Process, StepError, simulation};
 use crate::simulation::host::{Host, LinkRules, host_context, time};
@@ -84,6 +84,91 @@ impl Turmoil {
     }
 }
 
+impl Link {
+    /// Passes the new messages to the fabric, and delivers those that are due. Returns true if any was delivered.
+    fn carry(
+        &mut self,
+        sent: LinkIter<'_>,
+        addresses: &[IpAddr],
+        fabric: &mut Fabric,
+        rules: &mut dyn LinkRules,
+        step: u64,
+    ) -> bool {
+        let mut at = 0;
+        let mut has_delivered = false;
+        for message in sent {
+            if at == self.messages.len() {
+                self.take(&message, addresses, fabric, rules, step);
+            }
+
+            // A message delivered now arrives in the next step.
+            let Carried { due, number, .. } = self.messages[at];
+            if !matches!(due, Due::At(due) if due <= step + 1) {
+                at += 1;
+                continue;
+            }
+
+            fabric.deliver(rules, number, step);
+            if let Some(cause) = fabric.passages[number].cause {
+                streams::arrives(message.pair(), cause.with(SpanId::message(number)));
+            }
+            message.deliver();
+            has_delivered = true;
+            // turmoil removes the delivered message from the link before it adds another one.
+            self.messages.remove(at);
+        }
+        has_delivered
+    }
+
+    /// Lets the fabric decide when a new message arrives.
+    fn take(
+        &mut self,
+        message: &SentRef<'_>,
+        addresses: &[IpAddr],
+        fabric: &mut Fabric,
+        rules: &mut dyn LinkRules,
+        step: u64,
+    ) {
+        let is_from_one = message.pair().0.ip() == addresses[self.one];
+        let (from, to) = if is_from_one { (self.one, self.other) } else { (self.other, self.one) };
+        let carriage = match message.protocol() {
+            Protocol::Tcp(_) => Carriage::Stream,
+            Protocol::Udp(_) => Carriage::Datagram,
+        };
+        let (bytes, cause) = match message.protocol() {
+            Protocol::Tcp(Segment::Data(_, data)) => (data.len(), streams::cause(message.pair())),
+            _ => (0, None),
+        };
+
+        let due = fabric.take(rules, from, to, carriage, step);
+        let number = fabric.describe(bytes, cause);
+        if let Some(tap) = &mut fabric.tap {
+            tap.record(content_of(message));
+        }
+        self.messages.push_back(Carried { from, to, carriage, due, number });
+    }
+
+    fn has_only_lost_messages(&self) -> bool {
+        !self.messages.is_empty() && self.messages.iter().all(|message| message.due == Due::Never)
+    }
+}
+
+/// The ends and the content of a message, sufficient to notice changes.
+#[derive(PartialEq)]
+struct Description {
+    ends: (SocketAddr, SocketAddr),
+    content: String,
+}
+
+fn describe(message: SentRef<'_>) -> Description {
+    let content = match message.protocol() {
+        // The `Debug` output of a SYN changes when its process ends.
+        Protocol::Tcp(Segment::Syn(_)) => "SYN".to_owned(),
+        other => format!("{other:?}"),
+    };
+    Description { ends: message.pair(), content }
+}
+
 fn content_of(message: &SentRef<'_>) -> Content {
     let ends = message.pair();
     match message.protocol() {
@@ -121,54 +206,20 @@ impl Engine for Turmoil {
 
     fn carry(&mut self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64) {
         self.ask_again(fabric, rules, step);
+
         let Turmoil { sim, links, addresses, .. } = self;
         let mut spent = Vec::new();
         sim.links(|all| {
-            for (link, Link { one, other, messages }) in all.zip(links.iter_mut()) {
-                let mut at = 0;
-                let mut handed_over = false;
-                for message in link {
-                    if at == messages.len() {
-                        let from_one = message.pair().0.ip() == addresses[*one];
-                        let (from, to) = if from_one { (*one, *other) } else { (*other, *one) };
-                        let carriage = match message.protocol() {
-                            Protocol::Tcp(_) => Carriage::Stream,
-                            Protocol::Udp(_) => Carriage::Datagram,
-                        };
-                        let (bytes, cause) = match message.protocol() {
-                            Protocol::Tcp(Segment::Data(_, data)) => (data.len(), streams::cause(message.pair())),
-                            _ => (0, None),
-                        };
-                        let due = fabric.take(rules, from, to, carriage, step);
-                        let number = fabric.describe(bytes, cause);
-                        if let Some(tap) = &mut fabric.tap {
-                            tap.record(content_of(&message));
-                        }
-                        messages.push_back(Carried { from, to, carriage, due, number });
-                    }
-                    match messages[at].due {
-                        // A message delivered now arrives in the next step.
-                        Due::At(due) if due <= step + 1 => {
-                            let number = messages[at].number;
-                            fabric.deliver(rules, number, step);
-                            if let Some(cause) = fabric.passages[number].cause {
-                                streams::arrives(message.pair(), cause.with(SpanId::message(number)));
-                            }
-                            message.deliver();
-                            handed_over = true;
-                            // turmoil removes the delivered message from the link before it adds another one.
-                            messages.remove(at);
-                        }
-                        _ => at += 1,
-                    }
-                }
+            for (sent, link) in all.zip(links.iter_mut()) {
+                let has_delivered = link.carry(sent, addresses, fabric, rules, step);
                 // A message that was just delivered is still on the link, and clearing the link would drop it.
-                if !handed_over && !messages.is_empty() && messages.iter().all(|message| message.due == Due::Never) {
-                    spent.push((*one, *other));
-                    messages.clear();
+                if !has_delivered && link.has_only_lost_messages() {
+                    spent.push((link.one, link.other));
+                    link.messages.clear();
                 }
             }
         });
+
         // Lost messages stay on turmoil's links, and would slow down every send.
         for (one, other) in spent {
             self.clear(one, other);
@@ -199,23 +250,10 @@ impl Engine for Turmoil {
 }
 
 impl Turmoil {
-    /// A description of the messages on each link, sufficient to notice changes.
-    fn on_links(&self) -> Vec<Vec<(SocketAddr, SocketAddr, String)>> {
+    /// The messages on each link.
+    fn on_links(&self) -> Vec<Vec<Description>> {
         let mut messages = Vec::new();
-        self.sim.links(|all| {
-            for link in all {
-                let describe = |message: SentRef<'_>| {
-                    let (from, to) = message.pair();
-                    // The `Debug` output of a SYN changes when its process ends.
-                    let what = match message.protocol() {
-                        Protocol::Tcp(Segment::Syn(_)) => "SYN".to_owned(),
-                        other => format!("{other:?}"),
-                    };
-                    (from, to, what)
-                };
-                messages.push(link.map(describe).collect());
-            }
-        });
+        self.sim.links(|all| messages.extend(all.map(|link| link.map(describe).collect())));
         messages
     }
 

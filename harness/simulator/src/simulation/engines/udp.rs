@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use turmoil::Protocol;
+use turmoil::{LinkIter, Protocol};
 
 use super::{Engine, Process, StepError, Turmoil};
 use crate::simulation::host::{Host, LinkRules, host_context};
@@ -41,28 +41,21 @@ impl Engine for UdpHosts {
 
     fn carry(&mut self, fabric: &mut Fabric, rules: &mut dyn LinkRules, step: u64) {
         self.mailboxes.carry(fabric, rules, step);
+
         let mut only_lost = Vec::new();
         self.turmoil.sim.links(|all| {
-            for (link, ends) in all.zip(&self.turmoil.links) {
-                let (mut has_lost, mut has_others) = (false, false);
-                for message in link {
-                    let Protocol::Udp(datagram) = message.protocol() else { continue };
-                    let transit = udp::number_of(&datagram.0).map(|number| self.mailboxes.take_transit(number));
-                    match transit {
-                        Some(Transit::Arrives) => message.deliver(),
-                        Some(Transit::Waits) => {}
-                        Some(Transit::Lost) | None => {
-                            has_lost = true;
-                            continue;
-                        }
-                    }
-                    has_others = true;
-                }
+            for (sent, link) in all.zip(&self.turmoil.links) {
+                let Datagrams { has_lost, has_others } = deliver_due(sent, &self.mailboxes);
                 // turmoil can only drop all messages of a link at once.
-                only_lost.extend((has_lost && !has_others).then_some((ends.one, ends.other)));
+                if has_lost && !has_others {
+                    only_lost.push((link.one, link.other));
+                }
             }
         });
-        only_lost.into_iter().for_each(|(one, other)| self.turmoil.clear(one, other));
+
+        for (one, other) in only_lost {
+            self.turmoil.clear(one, other);
+        }
     }
 
     fn stop(&mut self, host: Host, _: bool, _: &mut Fabric, _: &mut dyn LinkRules, _: u64) {
@@ -79,4 +72,28 @@ impl Engine for UdpHosts {
     fn reset(&mut self, _: &[Host]) -> u64 {
         0
     }
+}
+
+/// The datagrams on a link.
+#[derive(Default)]
+struct Datagrams {
+    has_lost: bool,
+    /// True if one waits, or was just delivered.
+    has_others: bool,
+}
+
+fn deliver_due(sent: LinkIter<'_>, mailboxes: &Mailboxes) -> Datagrams {
+    let mut datagrams = Datagrams::default();
+    for message in sent {
+        let Protocol::Udp(datagram) = message.protocol() else { continue };
+        match udp::number_of(&datagram.0).map(|number| mailboxes.take_transit(number)) {
+            Some(Transit::Arrives) => {
+                message.deliver();
+                datagrams.has_others = true;
+            }
+            Some(Transit::Waits) => datagrams.has_others = true,
+            Some(Transit::Lost) | None => datagrams.has_lost = true,
+        }
+    }
+    datagrams
 }

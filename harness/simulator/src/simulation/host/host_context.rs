@@ -11,7 +11,7 @@ use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::future::{Future, poll_fn};
-use std::panic::{self, AssertUnwindSafe};
+use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, Once};
@@ -49,6 +49,14 @@ struct Recorder {
 }
 
 impl Recorder {
+    /// Ignores the panic if its host has exited already.
+    fn add_panic_of_task(&mut self, exit: ProcessExit) {
+        if self.exits.iter().all(|known| known.host != exit.host) {
+            self.exits.push(exit);
+            self.mark_panic();
+        }
+    }
+
     fn mark_panic(&mut self) {
         self.panicked_at.get_or_insert(self.events.len());
         self.logs_at_panic.get_or_insert(self.logs.len());
@@ -365,42 +373,45 @@ fn catch_panics() {
         let witness = HookWitness;
         panic::set_hook(Box::new(move |panicked| {
             let _captured = &witness;
-            let mut place = panicked.location().map(|place| format!("{}:{}", file_name(place.file()), place.line()));
-            if let Some(location) = panicked.location() {
-                chronicle::note_source_file(location.file());
-            }
-            let message = advice::instead_of(panicked.payload_as_str().unwrap_or("a panic without a message"));
-            if message.starts_with(ENDLESS_LOOP) {
-                // The place is that of our own check.
-                place = None;
-                tasks::note_spinning();
-            }
-            let message = place.as_ref().map_or_else(|| message.clone(), |place| format!("{message} ({place})"));
-            if !is_recording() {
-                // A blocking task of a killed process may panic over the files that it can't write any more.
-                if !message.contains(KILLED) {
-                    process::report(Report::Panic(message, place));
-                    in_one_turn(|| before(panicked));
-                }
-                return;
-            }
-            notice_turmoil(panicked.payload_as_str());
-
-            // tokio catches panics of directly spawned tasks itself, and then ends the whole process.
-            if CURRENT.get().0 == NOBODY && STEPPED.get() != NOBODY {
-                let host = STEPPED.get();
-                let exit =
-                    ProcessExit { time: now(), host, how: Exit::Panic, message: message.clone(), place: place.clone() };
-                record(|recorder| {
-                    if recorder.exits.iter().all(|known| known.host != host) {
-                        recorder.exits.push(exit);
-                        recorder.mark_panic();
-                    }
-                });
-            }
-            PANIC.set(Some((message, place)));
+            on_panic(panicked, || before(panicked));
         }));
     });
+}
+
+fn on_panic(panicked: &PanicHookInfo<'_>, print: impl FnOnce()) {
+    let mut place = None;
+    if let Some(location) = panicked.location() {
+        place = Some(format!("{}:{}", file_name(location.file()), location.line()));
+        chronicle::note_source_file(location.file());
+    }
+
+    let mut message = advice::instead_of(panicked.payload_as_str().unwrap_or("a panic without a message"));
+    if message.starts_with(ENDLESS_LOOP) {
+        // The place is that of our own check.
+        place = None;
+        tasks::note_spinning();
+    }
+    if let Some(place) = &place {
+        message = format!("{message} ({place})");
+    }
+
+    if !is_recording() {
+        // A blocking task of a killed process may panic over the files that it can't write any more.
+        if !message.contains(KILLED) {
+            process::report(Report::Panic(message, place));
+            in_one_turn(print);
+        }
+        return;
+    }
+
+    notice_turmoil(panicked.payload_as_str());
+    // tokio catches panics of directly spawned tasks itself, and then ends the whole process.
+    if CURRENT.get().0 == NOBODY && STEPPED.get() != NOBODY {
+        let host = STEPPED.get();
+        let exit = ProcessExit { time: now(), host, how: Exit::Panic, message: message.clone(), place: place.clone() };
+        record(|recorder| recorder.add_panic_of_task(exit));
+    }
+    PANIC.set(Some((message, place)));
 }
 
 /// Prints a panic without letting the simulation continue. Otherwise, a thread that waits for the output could end with its

@@ -6,7 +6,7 @@ use shakedown_simulator::plan::{DiskSpec, Plan};
 use shakedown_simulator::search::programs::{Candidate, Command, Programs};
 use shakedown_simulator::simulation::chance::Seed;
 
-use crate::definition::{Choice, Role};
+use crate::definition::{Choice, Definition, Role};
 use crate::pairing::plans::{USUAL_FAILOVER_MS, stated_faults};
 use crate::protocol::values::KEY_VALUE_WORKLOADS;
 use crate::time::Draft;
@@ -49,40 +49,23 @@ fn value_in_turn(name: &str, values: &[String], seed: u64) -> Option<String> {
     order.into_iter().nth((seed % count) as usize)
 }
 
-fn describe<'a>(draft: &Draft<'a>, plan: &Plan) -> Programs {
+fn describe(draft: &Draft<'_>, plan: &Plan) -> Programs {
     let Draft { definition, scenario, choices, starts, .. } = *draft;
     let nodes = &plan.nodes;
-    let members = |role: &Role| nodes[role.among(nodes.len())].to_vec();
-    let targets =
-        |choice: &Choice<'a>| choice.role.map(|role| vec![role]).or_else(|| definition.usual_targets(choice.kind));
-    let candidate = |choice: &Choice<'a>| Candidate {
-        kind: choice.kind,
-        role: targets(choice).map(|roles| roles.into_iter().flat_map(members).collect()),
-        command: choice.command.map(|(name, command)| Command {
-            name: name.clone(),
-            stops: command.stops(),
-            is_maintenance: !command.stops() && command.undo.is_none(),
-            overlaps: command.overlap,
-        }),
-    };
     let failover_ms = definition.failover_ms.unwrap_or(USUAL_FAILOVER_MS);
     let are_listed = stated_faults(definition, scenario).is_some();
+    let is_turn_of_zeros = plan.seed % SEEDS_PER_ZEROS == SEEDS_PER_ZEROS - 1;
 
     Programs {
-        faults: choices.iter().map(candidate).collect(),
+        faults: choices.iter().map(|choice| candidate(choice, definition, nodes)).collect(),
         are_listed,
         spares_unsynced: !are_listed,
-        with_data: definition
-            .own_servers()
-            .into_iter()
-            .filter(|role| role.has_named_volume())
-            .flat_map(members)
-            .collect(),
-        stock: definition.roles.iter().filter(|role| role.is_stock() && !are_listed).flat_map(members).collect(),
+        with_data: members(definition.own_servers().into_iter().filter(|role| role.has_named_volume()), nodes),
+        stock: members(definition.roles.iter().filter(|role| role.is_stock() && !are_listed), nodes),
         has_sizes: KEY_VALUE_WORKLOADS.contains(&plan.workload.name.as_str()),
         // The checkers of weaker levels must know which write a read has seen, and all deletes look alike.
         may_delete: draft.mode.claims.iter().any(|claim| claim.covers(Claim::Level(Level::Linearizable))),
-        serving: members(definition.serving_role()),
+        serving: members([definition.serving_role()], nodes),
         leader_ms: definition.has_leader().then_some(if failover_ms > 0 { failover_ms } else { USUAL_FAILOVER_MS }),
         has_failover: failover_ms > 0 && nodes.len() > 1,
         // Our own files state it only for the sake of real time.
@@ -93,9 +76,25 @@ fn describe<'a>(draft: &Draft<'a>, plan: &Plan) -> Programs {
         clients: starts.clients,
         disk: DiskSpec {
             sync_keeps_name: definition.sync_keeps_name.unwrap_or(true),
-            leaves_zeros: definition
-                .zeros_after_power_loss
-                .unwrap_or(plan.seed % SEEDS_PER_ZEROS == SEEDS_PER_ZEROS - 1),
+            leaves_zeros: definition.zeros_after_power_loss.unwrap_or(is_turn_of_zeros),
         },
     }
+}
+
+fn candidate(choice: &Choice<'_>, definition: &Definition, nodes: &[String]) -> Candidate {
+    let role = match choice.role {
+        Some(role) => Some(members([role], nodes)),
+        None => definition.usual_targets(choice.kind).map(|roles| members(roles, nodes)),
+    };
+    let command = choice.command.map(|(name, command)| Command {
+        name: name.clone(),
+        stops: command.stops(),
+        is_maintenance: !command.stops() && command.undo.is_none(),
+        overlaps: command.overlap,
+    });
+    Candidate { kind: choice.kind, role, command }
+}
+
+fn members<'a>(roles: impl IntoIterator<Item = &'a Role>, nodes: &[String]) -> Vec<String> {
+    roles.into_iter().flat_map(|role| &nodes[role.among(nodes.len())]).cloned().collect()
 }

@@ -94,19 +94,20 @@ impl Judgement {
 pub(super) fn checks(own: &Own) -> Vec<Check> {
     let check = |claim: Claim| {
         let own = own.clone();
-        Check::claim(claim, move |history, budget| {
-            let verdict = match claim {
-                Claim::Rule(rule) if rule == MODEL => {
-                    by_model(&own, history, budget).map_err(|error| own.program.mistake.set(error.to_string())).ok()
-                }
-                Claim::Rule(rule) if own.rules_of_file().is_final(rule) => finally(&own, rule.name, history),
-                _ => always(&own.program, claim.name(), history),
-            };
-            verdict
-                .unwrap_or_else(|| Verdict::Unknown(Undecided { reason: format!("`{claim}` had no reads to judge") }))
-        })
+        Check::claim(claim, move |history, budget| verdict(&own, claim, history, budget))
     };
     own.rules_of_file().claims().map(check).collect()
+}
+
+fn verdict(own: &Own, claim: Claim, history: &History, budget: &Budget) -> Verdict {
+    let verdict = match claim {
+        Claim::Rule(rule) if rule == MODEL => {
+            by_model(own, history, budget).map_err(|error| own.program.mistake.set(error.to_string())).ok()
+        }
+        Claim::Rule(rule) if own.rules_of_file().is_final(rule) => finally(own, rule.name, history),
+        _ => always(&own.program, claim.name(), history),
+    };
+    verdict.unwrap_or_else(|| Verdict::Unknown(Undecided { reason: format!("`{claim}` had no reads to judge") }))
 }
 
 pub(super) fn is_reached(program: &Program, goal: &str, history: &History) -> bool {

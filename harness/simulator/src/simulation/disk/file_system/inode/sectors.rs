@@ -62,38 +62,59 @@ impl Content {
     }
 
     /// Applies the unsynced changes that survive. Returns the number of lost bytes.
-    pub(super) fn tear_sectors(&mut self, mut rate: f64, chance: &mut Xoshiro256PlusPlus) -> u64 {
-        let mut lost = 0;
-        // A sector that has missed one write has missed the later ones too.
-        let mut outdated = BTreeSet::new();
-        // After a lost extension, a write would give the file a length that it never had.
-        let mut may_grow = true;
-
+    pub(super) fn tear_sectors(&mut self, rate: f64, chance: &mut Xoshiro256PlusPlus) -> u64 {
+        let mut tear =
+            Tear { durable: &mut self.durable, chance, rate, outdated: BTreeSet::new(), may_grow: true, lost: 0 };
         for (_, change) in self.unsynced.drain(..) {
             match change {
-                Change::Length(length) if chance.random_bool(rate) => self.durable.resize(length),
-                // The writes after a truncation go to new blocks, so they are lost with it.
-                Change::Length(length) if length < self.durable.len() => rate = 0.0,
-                Change::Length(_) => may_grow = false,
-                Change::Write { at, bytes } => {
-                    for part in aligned(at..at + bytes.len(), SECTOR) {
-                        let sector = part.start / SECTOR;
-                        // A file grows only by data that has reached the disk.
-                        let needed_length = if may_grow { part.start } else { part.end };
-                        if needed_length <= self.durable.len()
-                            && !outdated.contains(&sector)
-                            && chance.random_bool(rate)
-                        {
-                            self.durable.write(part.start, &bytes[part.start - at..part.end - at]);
-                        } else {
-                            outdated.insert(sector);
-                            lost += part.len() as u64;
-                        }
-                    }
-                }
+                Change::Length(length) => tear.resize(length),
+                Change::Write { at, bytes } => tear.write(at, &bytes),
             }
         }
-        lost
+        tear.lost
+    }
+}
+
+/// Decides, change by change, what reaches the disk before a power loss.
+struct Tear<'a> {
+    durable: &'a mut Pages,
+    chance: &'a mut Xoshiro256PlusPlus,
+    /// The probability that a change of the length or of a sector survives.
+    rate: f64,
+    /// A sector that has missed one write has missed the later ones too.
+    outdated: BTreeSet<usize>,
+    /// After a lost extension, a write would give the file a length that it never had.
+    may_grow: bool,
+    /// In bytes.
+    lost: u64,
+}
+
+impl Tear<'_> {
+    fn resize(&mut self, length: usize) {
+        if self.chance.random_bool(self.rate) {
+            self.durable.resize(length);
+        } else if length < self.durable.len() {
+            // The writes after a truncation go to new blocks, so they are lost with it.
+            self.rate = 0.0;
+        } else {
+            self.may_grow = false;
+        }
+    }
+
+    fn write(&mut self, at: usize, bytes: &[u8]) {
+        for part in aligned(at..at + bytes.len(), SECTOR) {
+            let sector = part.start / SECTOR;
+            // A file grows only by data that has reached the disk.
+            let needed_length = if self.may_grow { part.start } else { part.end };
+            let may_survive = needed_length <= self.durable.len() && !self.outdated.contains(&sector);
+
+            if may_survive && self.chance.random_bool(self.rate) {
+                self.durable.write(part.start, &bytes[part.start - at..part.end - at]);
+            } else {
+                self.outdated.insert(sector);
+                self.lost += part.len() as u64;
+            }
+        }
     }
 }
 
