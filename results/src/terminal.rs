@@ -190,48 +190,18 @@ pub fn anomaly(history: &History, anomaly: &Anomaly) -> String {
 
 /// Like [`anomaly`], under its `names` in the literature, and with its common name.
 pub fn named_anomaly(history: &History, anomaly: &Anomaly, names: &str, common: Option<&str>) -> String {
-    let values = long_values_of(history, anomaly);
-    let clipped = |text: &str, limit| clipped(&values.apply(text), limit);
-    let sentence = clipped(&anomaly.sentence, 600);
+    let text = AnomalyText { history, anomaly, values: long_values_of(history, anomaly), shown: anomaly.operations() };
+    let sentence = text.shortened(&anomaly.sentence, 600);
     let common = common.filter(|common| *common != anomaly_words(anomaly.name)).or_else(|| causal_noun(anomaly.name));
     let common = common.map(|common| format!(" ({common})")).unwrap_or_default();
+
     let mut lines = vec![format!("  {BAD}{names}{common}{BAD:#}"), wrapped(&sentence)];
-    // A single operation that nothing explains has no source. The others show the state before it.
-    let is_context = anomaly.name == "nonlinearizable" && anomaly.proof.len() == 1;
-    let shown = anomaly.operations();
-    let letter = |id: &OperationId| {
-        let at = shown.iter().position(|shown| shown == id);
-        at.map_or_else(|| format!("#{}", history.operation(*id).index()), letter_of)
-    };
-    let rows = shown.iter().take(OPERATIONS).map(|id| {
-        ProofRow::new(&letter(id), history.operation(*id), &values, None, !anomaly.proof.contains(id) && !is_context)
-    });
-    lines.extend(proof_rows::aligned(history, &Vec::from_iter(rows)));
-    if shown.len() > OPERATIONS {
-        lines.push(format!("    and {}; --format json lists all", more(shown.len() - OPERATIONS, "operation")));
-    }
-    for zone in anomaly.zones.iter().flatten() {
-        lines.push(format!("    {}", clipped(&zone.sentence, 160)));
-    }
-    for order in anomaly.orders.iter().take(ORDERS) {
-        let taken: Vec<String> = order.taken.iter().map(letter).collect();
-        let taken = if taken.is_empty() { "initially".to_owned() } else { format!("after {}", taken.join(" ")) };
-        for (id, why) in &order.refused {
-            lines.push(wrapped(&format!("{taken}, {} is not legal: {}", letter(id), clipped(why, 240))));
-        }
-    }
-    let is_in_sentence = |edge: &Edge| sentence.contains(&values.apply(&edge.reason));
-    if !anomaly.edges.is_empty() && anomaly.edges.iter().all(is_in_sentence) {
-        let step = |edge: &Edge| format!("{} before {} ({})", letter(&edge.from), letter(&edge.to), edge.kind);
-        lines.push(wrapped(&anomaly.edges.iter().map(step).collect::<Vec<_>>().join(", ")));
-    } else {
-        for edge in &anomaly.edges {
-            let (from, to) = (letter(&edge.from), letter(&edge.to));
-            lines.push(wrapped(&format!("{from} before {to} ({}): {}", edge.kind, clipped(&edge.reason, 240))));
-        }
-    }
-    let is_told = |why: &String| !anomaly.orders.is_empty() || anomaly.edges.iter().any(|edge| edge.reason == *why);
-    lines.extend(anomaly.why.iter().filter(|why| !is_told(why)).map(|why| wrapped(&clipped(why, 240))));
+    lines.extend(text.operations());
+    lines.extend(anomaly.zones.iter().flatten().map(|zone| format!("    {}", text.shortened(&zone.sentence, 160))));
+    lines.extend(text.orders());
+    lines.extend(text.edges(&sentence));
+    lines.extend(text.other_reasons());
+
     if anomaly.unreduced {
         lines.push("    this proof was not fully reduced, so fewer operations may be enough".to_owned());
     }
@@ -239,6 +209,84 @@ pub fn named_anomaly(history: &History, anomaly: &Anomaly, names: &str, common: 
         lines.push(format!("    and {}; --format json lists all", more(anomaly.orders.len() - ORDERS, "order")));
     }
     lines.join("\n")
+}
+
+/// Writes the parts of an anomaly's description, which share their letters and their short forms of values.
+struct AnomalyText<'a> {
+    history: &'a History,
+    anomaly: &'a Anomaly,
+    values: LongValues,
+    /// The operations, in the order of their letters.
+    shown: Vec<OperationId>,
+}
+
+impl AnomalyText<'_> {
+    fn operations(&self) -> Vec<String> {
+        let AnomalyText { history, anomaly, values, shown } = self;
+        // A single operation that nothing explains has no source. The others show the state before it.
+        let is_context = anomaly.name == "nonlinearizable" && anomaly.proof.len() == 1;
+        let rows = shown.iter().take(OPERATIONS).map(|id| {
+            let is_source = !anomaly.proof.contains(id) && !is_context;
+            ProofRow::new(&self.letter(*id), history.operation(*id), values, None, is_source)
+        });
+
+        let mut lines = proof_rows::aligned(history, &Vec::from_iter(rows));
+        if shown.len() > OPERATIONS {
+            lines.push(format!("    and {}; --format json lists all", more(shown.len() - OPERATIONS, "operation")));
+        }
+        lines
+    }
+
+    fn orders(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for order in self.anomaly.orders.iter().take(ORDERS) {
+            let taken: Vec<String> = order.taken.iter().map(|id| self.letter(*id)).collect();
+            let taken = if taken.is_empty() { "initially".to_owned() } else { format!("after {}", taken.join(" ")) };
+            for (id, why) in &order.refused {
+                let why = self.shortened(why, 240);
+                lines.push(wrapped(&format!("{taken}, {} is not legal: {why}", self.letter(*id))));
+            }
+        }
+        lines
+    }
+
+    /// The reasons of the edges are left out if the anomaly's `sentence` has all of them.
+    fn edges(&self, sentence: &str) -> Vec<String> {
+        let edges = &self.anomaly.edges;
+        if !edges.is_empty() && edges.iter().all(|edge| sentence.contains(&self.values.apply(&edge.reason))) {
+            let steps: Vec<String> = edges.iter().map(|edge| self.step(edge)).collect();
+            return vec![wrapped(&steps.join(", "))];
+        }
+
+        let lines = edges.iter().map(|edge| format!("{}: {}", self.step(edge), self.shortened(&edge.reason, 240)));
+        lines.map(|line| wrapped(&line)).collect()
+    }
+
+    /// The reasons that no edge has. An anomaly with orders shows those instead.
+    fn other_reasons(&self) -> Vec<String> {
+        let Anomaly { orders, edges, why, .. } = self.anomaly;
+        if !orders.is_empty() {
+            return Vec::new();
+        }
+
+        let others = why.iter().filter(|why| edges.iter().all(|edge| edge.reason != **why));
+        others.map(|why| wrapped(&self.shortened(why, 240))).collect()
+    }
+
+    fn step(&self, edge: &Edge) -> String {
+        format!("{} before {} ({})", self.letter(edge.from), self.letter(edge.to), edge.kind)
+    }
+
+    fn letter(&self, id: OperationId) -> String {
+        match self.shown.iter().position(|shown| *shown == id) {
+            Some(position) => letter_of(position),
+            None => format!("#{}", self.history.operation(id).index()),
+        }
+    }
+
+    fn shortened(&self, text: &str, columns: usize) -> String {
+        clipped(&self.values.apply(text), columns)
+    }
 }
 
 /// Shortens the long keys and values of an anomaly in a text about it.

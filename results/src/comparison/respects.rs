@@ -137,42 +137,56 @@ pub(super) fn some_of(mut names: Vec<String>) -> String {
 
 /// Returns the predicate for one or several modes: `does not block, and answers more writes in region:eu`.
 pub(super) fn predicate(respects: &[Respect], modes: usize) -> String {
-    let verb = |one: &'static str, several: &'static str| if modes == 1 { one } else { several };
-    let answered = |name| match [Respect::Reads(name), Respect::Writes(name)].map(|one| respects.contains(&one)) {
-        [true, true] => "requests",
-        [true, false] => "reads",
-        _ => "writes",
-    };
-    let situations = distinct(respects.iter().filter_map(|respect| match respect {
-        Respect::Reads(name) | Respect::Writes(name) => Some(*name),
-        _ => None,
-    }));
-    let phrase = |respect: &Respect<'_>| match *respect {
-        Respect::Promises => "broke no guarantee".to_owned(),
-        Respect::Blocking => format!("{} not block", verb("does", "do")),
-        Respect::Isolation => format!("{} no half-done orders", verb("shows", "show")),
-        Respect::Outage(_) => {
-            let name =
-                |respect: &Respect<'_>| if let Respect::Outage(name) = respect { Some(visible(name)) } else { None };
-            format!(
-                "{} a shorter outage with --lose {}",
-                verb("has", "have"),
-                some_of(respects.iter().filter_map(name).collect())
-            )
-        }
-        Respect::LostWrites => "lost no writes".to_owned(),
-        Respect::WritesAtRisk => format!("{} fewer writes at risk", verb("has", "have")),
-        Respect::Reads(name) | Respect::Writes(name) => {
-            let what = situations.iter().find(|other| **other == name).map_or("requests", |name| answered(name));
-            let alike = situations.iter().filter(|other| answered(other) == what);
-            let alike = alike.map(|name| if *name == "none" { "normal operation".to_owned() } else { visible(name) });
-            format!("{} more {what} in {}", verb("answers", "answer"), some_of(alike.collect()))
-        }
-        Respect::Latency => format!("{} faster in every plan", verb("is", "are")),
-    };
-    match distinct(respects.iter().map(phrase)).split_last() {
+    let phrases = distinct(respects.iter().map(|respect| phrase(*respect, respects, modes)));
+    match phrases.split_last() {
         Some((last, [])) => last.clone(),
         Some((last, others)) => format!("{}, and {last}", others.join(", ")),
         None => String::new(),
     }
+}
+
+/// Respects that differ only in their situation get the same phrase, which lists these situations.
+fn phrase(respect: Respect<'_>, all: &[Respect<'_>], modes: usize) -> String {
+    let verb = |one: &'static str, several: &'static str| if modes == 1 { one } else { several };
+    match respect {
+        Respect::Promises => "broke no guarantee".to_owned(),
+        Respect::Blocking => format!("{} not block", verb("does", "do")),
+        Respect::Isolation => format!("{} no half-done orders", verb("shows", "show")),
+        Respect::Outage(_) => format!("{} a shorter outage with --lose {}", verb("has", "have"), shorter_outages(all)),
+        Respect::LostWrites => "lost no writes".to_owned(),
+        Respect::WritesAtRisk => format!("{} fewer writes at risk", verb("has", "have")),
+        Respect::Reads(situation) | Respect::Writes(situation) => {
+            let requests = better_served(all, situation);
+            format!("{} more {requests} in {}", verb("answers", "answer"), situations_serving(all, requests))
+        }
+        Respect::Latency => format!("{} faster in every plan", verb("is", "are")),
+    }
+}
+
+fn shorter_outages(respects: &[Respect<'_>]) -> String {
+    let situations = respects.iter().filter_map(|respect| match respect {
+        Respect::Outage(name) => Some(visible(name)),
+        _ => None,
+    });
+    some_of(situations.collect())
+}
+
+/// Names the requests of which more are answered in a situation.
+fn better_served(respects: &[Respect<'_>], situation: &str) -> &'static str {
+    match (respects.contains(&Respect::Reads(situation)), respects.contains(&Respect::Writes(situation))) {
+        (true, true) => "requests",
+        (true, false) => "reads",
+        _ => "writes",
+    }
+}
+
+/// Lists the situations for which [`better_served`] names these `requests`.
+fn situations_serving(respects: &[Respect<'_>], requests: &str) -> String {
+    let situations = distinct(respects.iter().filter_map(|respect| match respect {
+        Respect::Reads(name) | Respect::Writes(name) => Some(*name),
+        _ => None,
+    }));
+
+    let alike = situations.into_iter().filter(|name| better_served(respects, name) == requests);
+    some_of(alike.map(|name| if name == "none" { "normal operation".to_owned() } else { visible(name) }).collect())
 }

@@ -213,42 +213,75 @@ impl<'a> Table<'a> {
     /// Distributes the groups of columns, with `gap` spaces between them. A block has one topic, which stands in its
     /// corner. Groups without a topic go into the last block that has room, together if possible.
     fn packed(&self, width: usize, gap: usize) -> Vec<String> {
-        let names = |topic: Topic| -> Vec<String> {
-            topic.map(str::to_owned).into_iter().chain(self.rows.iter().map(|row| row.name.clone())).collect()
-        };
-        let fits = |topic: Topic, groups: &[Vec<String>], more: &[Vec<String>]| {
-            widest(&names(topic)) + groups.iter().chain(more).map(|group| gap + widest(group)).sum::<usize>() <= width
-        };
-        let mut blocks: Vec<(Topic, Vec<Vec<String>>)> = Vec::new();
+        let mut layout = Layout { rows: &self.rows, width, gap, blocks: Vec::new() };
         for columns in self.columns.chunk_by(|one, other| one.topic == other.topic) {
-            let topic = columns[0].topic();
-            let groups: Vec<Vec<String>> = columns.chunk_by(same_group).map(|group| group_lines(group, 2)).collect();
-            if let [first] = &mut blocks[..]
-                && first.0 == NO_TOPIC
-                && fits(topic, &first.1, &groups)
-            {
-                first.0 = topic;
-            }
-            let fits_nowhere = blocks.iter().all(|block| !fits(block.0, &block.1, &groups));
-            if topic == NO_TOPIC && fits_nowhere && fits(topic, &[], &groups) {
-                blocks.push((topic, groups));
-                continue;
-            }
-            for group in groups {
-                let has_room = |block: &&mut (Topic, Vec<Vec<String>>)| {
-                    [NO_TOPIC, block.0].contains(&topic) && fits(block.0, &block.1, std::slice::from_ref(&group))
-                };
-                match blocks.iter_mut().rfind(has_room) {
-                    Some(block) => block.1.push(group),
-                    None => blocks.push((topic, vec![group])),
-                }
+            let groups = columns.chunk_by(same_group).map(|group| group_lines(group, 2)).collect();
+            layout.add(columns[0].topic(), groups);
+        }
+        layout.blocks.iter().map(|block| layout.text(block)).collect()
+    }
+}
+
+/// The blocks of a table in the terminal.
+struct Layout<'a> {
+    rows: &'a [Row<'a>],
+    width: usize,
+    gap: usize,
+    blocks: Vec<Block<'a>>,
+}
+
+struct Block<'a> {
+    topic: Topic<'a>,
+    groups: Vec<GroupLines>,
+}
+
+/// The text of a group of columns, from its heading to its last row.
+type GroupLines = Vec<String>;
+
+impl<'a> Layout<'a> {
+    fn add(&mut self, topic: Topic<'a>, groups: Vec<GroupLines>) {
+        // The only block takes the topic if it has none, so that the groups can join it.
+        if let [only] = &self.blocks[..]
+            && only.topic == NO_TOPIC
+            && self.fits(topic, &only.groups, &groups)
+        {
+            self.blocks[0].topic = topic;
+        }
+
+        // Groups without a topic get a new block if only that keeps them together.
+        let fits_nowhere = self.blocks.iter().all(|block| !self.fits(block.topic, &block.groups, &groups));
+        if topic == NO_TOPIC && fits_nowhere && self.fits(topic, &[], &groups) {
+            self.blocks.push(Block { topic, groups });
+            return;
+        }
+
+        for group in groups {
+            match self.blocks.iter().rposition(|block| self.accepts(block, topic, &group)) {
+                Some(last) => self.blocks[last].groups.push(group),
+                None => self.blocks.push(Block { topic, groups: vec![group] }),
             }
         }
-        let text = |(topic, groups): (Topic, Vec<Vec<String>>)| {
-            let lines = side_by_side(&[vec![names(topic)], groups].concat(), gap);
-            lines.iter().map(|line| line.trim_end()).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
-        };
-        blocks.into_iter().map(text).collect()
+    }
+
+    fn accepts(&self, block: &Block<'_>, topic: Topic<'_>, group: &GroupLines) -> bool {
+        (topic == NO_TOPIC || topic == block.topic) && self.fits(block.topic, &block.groups, std::slice::from_ref(group))
+    }
+
+    fn fits(&self, topic: Topic<'_>, groups: &[GroupLines], added: &[GroupLines]) -> bool {
+        let groups_width: usize = groups.iter().chain(added).map(|group| self.gap + widest(group)).sum();
+        widest(&self.first_column(topic)) + groups_width <= self.width
+    }
+
+    fn first_column(&self, topic: Topic<'_>) -> Vec<String> {
+        topic.map(str::to_owned).into_iter().chain(self.rows.iter().map(|row| row.name.clone())).collect()
+    }
+
+    fn text(&self, block: &Block<'_>) -> String {
+        let mut parts = vec![self.first_column(block.topic)];
+        parts.extend_from_slice(&block.groups);
+
+        let lines = side_by_side(&parts, self.gap);
+        lines.iter().map(|line| line.trim_end()).filter(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
     }
 }
 

@@ -140,21 +140,7 @@ pub(crate) fn longest_blocked<'t, 'a>(
     end: u64,
 ) -> Option<Blocked<'t, 'a>> {
     let stops: Vec<&TraceLine> = trace.iter().filter(|line| line.event == "stopped").collect();
-    let blocked = |transaction: &'t Transaction<'a>| -> Option<Blocked<'t, 'a>> {
-        let coordinator = transaction.coordinator?;
-        let decided = transaction.steps.iter().find(|step| matches!(step.kind, StepKind::Decided(_)));
-        let (begun, decided) = (transaction.steps.first()?.time, decided.map_or(end, |step| step.time));
-        let stop = stops.iter().find(|line| line.node == coordinator && (begun..decided).contains(&line.time))?.time;
-        let mut waiting = transaction.nodes(StepKind::Voted(true));
-        waiting.retain(|node| *node != coordinator);
-        let ended = |node: &&str| {
-            let is_end = |step: &&Step<'a>| step.node == *node && matches!(step.kind, StepKind::Ended(_));
-            transaction.steps.iter().find(is_end).map_or(end, |step| step.time)
-        };
-        let lasted = waiting.iter().map(ended).max()?.checked_sub(stop)?;
-        Some(Blocked { transaction, coordinator, waiting, lasted })
-    };
-    transactions.iter().filter_map(blocked).max_by_key(|blocked| blocked.lasted)
+    transactions.iter().filter_map(|transaction| transaction.blocked(&stops, end)).max_by_key(|blocked| blocked.lasted)
 }
 
 impl Blocked<'_, '_> {
@@ -192,50 +178,83 @@ impl<'a> Transaction<'a> {
         nodes
     }
 
+    /// The wait lasts from a stop of the coordinator before its decision, until the last prepared participant ends.
+    fn blocked(&self, stops: &[&TraceLine], end_of_run: u64) -> Option<Blocked<'_, 'a>> {
+        let coordinator = self.coordinator?;
+        let decision = self.steps.iter().find(|step| matches!(step.kind, StepKind::Decided(_)));
+        let undecided = self.steps.first()?.time..decision.map_or(end_of_run, |step| step.time);
+        let stop = stops.iter().find(|line| line.node == coordinator && undecided.contains(&line.time))?;
+
+        let mut waiting = self.nodes(StepKind::Voted(true));
+        waiting.retain(|node| *node != coordinator);
+
+        let last_end = waiting.iter().map(|node| self.ended_at(node).unwrap_or(end_of_run)).max()?;
+        let lasted = last_end.checked_sub(stop.time)?;
+        Some(Blocked { transaction: self, coordinator, waiting, lasted })
+    }
+
+    fn ended_at(&self, node: &str) -> Option<u64> {
+        let end = self.steps.iter().find(|step| step.node == node && matches!(step.kind, StepKind::Ended(_)))?;
+        Some(end.time)
+    }
+
     /// Returns the states of each participant, and those of the coordinator before them.
     pub(crate) fn lanes(&self, trace: &[TraceLine]) -> Vec<(String, Vec<Stretch>)> {
-        let name = &self.name;
         let mut lanes: Vec<(String, Vec<Stretch>)> = Vec::new();
-        let mut enter = |lane: String, from: u64, words: String, class: &'static str| {
-            let place = lanes.iter().position(|(label, _)| *label == lane).unwrap_or(lanes.len());
-            if place == lanes.len() {
-                lanes.push((lane, Vec::new()));
-            }
-            let stretches = &mut lanes[place].1;
-            if let Some(last) = stretches.last_mut().filter(|last| last.to.is_none()) {
-                if last.words == words {
-                    return;
-                }
-                last.to = Some(from);
-            }
-            stretches.push(Stretch { from, to: None, words, class });
-        };
         for step in &self.steps {
-            let (node, coordinator) = (step.node.to_owned(), format!("{} decides", step.node));
-            match step.kind {
-                StepKind::Collects => enter(coordinator, step.time, format!("{name}: asks for votes"), "candidate"),
-                StepKind::Decided(true) => enter(coordinator, step.time, "commit".to_owned(), "leader"),
-                StepKind::Decided(false) => enter(coordinator, step.time, "abort".to_owned(), "aborted"),
-                StepKind::Voted(true) | StepKind::InDoubt => {
-                    enter(node, step.time, "voted yes, in doubt".to_owned(), "candidate");
-                }
-                StepKind::Voted(false) => enter(node, step.time, "voted no".to_owned(), "aborted"),
-                StepKind::Ended(true) => enter(node, step.time, "committed".to_owned(), "leader"),
-                StepKind::Ended(false) => enter(node, step.time, "aborted".to_owned(), "aborted"),
+            let label = match step.kind {
+                StepKind::Collects | StepKind::Decided(_) => format!("{} decides", step.node),
+                _ => step.node.to_owned(),
+            };
+            let stretch = self.stretch_from(step);
+            match lanes.iter_mut().find(|(known, _)| *known == label) {
+                Some((_, stretches)) => continue_lane(stretches, stretch),
+                None => lanes.push((label, vec![stretch])),
             }
         }
+
         // A process that stops isn't in doubt until it restores the transaction.
-        for (lane, stretches) in &mut lanes {
-            let node = lane.split(' ').next().unwrap_or_default();
+        for (label, stretches) in &mut lanes {
+            let node = label.split(' ').next().unwrap_or_default();
             for stretch in stretches.iter_mut().filter(|stretch| stretch.class == "candidate") {
-                let is_stop =
-                    |line: &&TraceLine| line.event == "stopped" && line.node == node && line.time >= stretch.from;
-                let stopped = trace.iter().find(is_stop).map(|line| line.time);
-                if let Some(stopped) = stopped.filter(|stopped| stretch.to.is_none_or(|to| *stopped < to)) {
-                    stretch.to = Some(stopped);
-                }
+                stretch.end_at_stop(node, trace);
             }
         }
         lanes
+    }
+
+    fn stretch_from(&self, step: &Step<'_>) -> Stretch {
+        let (words, class) = match step.kind {
+            StepKind::Collects => (format!("{}: asks for votes", self.name), "candidate"),
+            StepKind::Decided(true) => ("commit".to_owned(), "leader"),
+            StepKind::Decided(false) => ("abort".to_owned(), "aborted"),
+            StepKind::Voted(true) | StepKind::InDoubt => ("voted yes, in doubt".to_owned(), "candidate"),
+            StepKind::Voted(false) => ("voted no".to_owned(), "aborted"),
+            StepKind::Ended(true) => ("committed".to_owned(), "leader"),
+            StepKind::Ended(false) => ("aborted".to_owned(), "aborted"),
+        };
+        Stretch { from: step.time, to: None, words, class }
+    }
+}
+
+/// Ends the last stretch of a lane where the next one begins, unless the state stays the same.
+fn continue_lane(stretches: &mut Vec<Stretch>, next: Stretch) {
+    if let Some(last) = stretches.last_mut() {
+        if last.words == next.words {
+            return;
+        }
+        last.to = Some(next.from);
+    }
+    stretches.push(next);
+}
+
+impl Stretch {
+    fn end_at_stop(&mut self, node: &str, trace: &[TraceLine]) {
+        let stop = trace.iter().find(|line| line.event == "stopped" && line.node == node && line.time >= self.from);
+        if let Some(stop) = stop
+            && self.to.is_none_or(|to| stop.time < to)
+        {
+            self.to = Some(stop.time);
+        }
     }
 }

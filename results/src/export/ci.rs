@@ -176,34 +176,31 @@ impl<'a> Reports<'a> {
     /// Like [`sarif`], with the reduced failures.
     pub fn sarif(&self, records: &'a [RunRecord]) -> String {
         let found = self.placed(records);
-        let mut rules: Vec<&str> = found.iter().map(|(failure, _)| kind(failure.run)).collect();
-        rules.sort_unstable();
-        rules.dedup();
-        let result = |(failure, place): &(Failure<'_>, Place)| {
-            let attachment =
-                |page: String| json!({"artifactLocation": {"uri": in_uri(&page), "uriBaseId": "CAMPAIGN"}});
-            json!({
-                "ruleId": kind(failure.run),
-                "level": if failure.run.verdict == VerdictWord::Invalid { "error" } else { "warning" },
-                "message": {"text": format!("{}\n\n{}", with_seed(failure), self.description(failure))},
-                "locations": [{"physicalLocation": {
-                    "artifactLocation": {"uri": in_uri(&place.file)}, "region": {"startLine": place.line},
-                }}],
-                "attachments": Vec::from_iter(best_page(failure).map(attachment)),
-                "partialFingerprints": {"cause/v1": identity(failure.run)},
-            })
-        };
-        let rule = |name: &&str| json!({"id": name, "shortDescription": {"text": name.replace('-', " ")}});
-        let driver = json!({
-            "name": "shakedown",
-            "version": env!("CARGO_PKG_VERSION"),
-            "rules": rules.iter().map(rule).collect::<Vec<Json>>(),
-        });
-        let results: Vec<Json> = found.iter().map(result).collect();
+        let results: Vec<Json> = found.iter().map(|(failure, place)| self.sarif_result(failure, place)).collect();
+
+        let kinds: BTreeSet<&str> = found.iter().map(|(failure, _)| kind(failure.run)).collect();
+        let rules = kinds.iter().map(|name| json!({"id": name, "shortDescription": {"text": name.replace('-', " ")}}));
+        let driver = json!({"name": "shakedown", "version": env!("CARGO_PKG_VERSION"), "rules": Vec::from_iter(rules)});
+
         let bases = json!({"CAMPAIGN": {"description": {"text": "The directory of the campaign"}}});
         let run = json!({"tool": {"driver": driver}, "originalUriBaseIds": bases, "results": results});
         let schema = "https://json.schemastore.org/sarif-2.1.0.json";
         format!("{:#}\n", json!({"$schema": schema, "version": "2.1.0", "runs": [run]}))
+    }
+
+    fn sarif_result(&self, failure: &Failure<'_>, place: &Place) -> Json {
+        let attachment =
+            best_page(failure).map(|page| json!({"artifactLocation": {"uri": in_uri(&page), "uriBaseId": "CAMPAIGN"}}));
+        json!({
+            "ruleId": kind(failure.run),
+            "level": if failure.run.verdict == VerdictWord::Invalid { "error" } else { "warning" },
+            "message": {"text": format!("{}\n\n{}", with_seed(failure), self.description(failure))},
+            "locations": [{"physicalLocation": {
+                "artifactLocation": {"uri": in_uri(&place.file)}, "region": {"startLine": place.line},
+            }}],
+            "attachments": Vec::from_iter(attachment),
+            "partialFingerprints": {"cause/v1": identity(failure.run)},
+        })
     }
 
     /// Like [`code_quality`], with the reduced failures.

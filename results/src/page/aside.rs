@@ -295,30 +295,24 @@ fn above(record: &RunRecord) -> Vec<Above> {
 fn others(analysis: &Analysis<'_>) -> Vec<Other> {
     const INDICES: usize = 6;
     let Analysis { page: RunPage { record, history, .. }, failing, .. } = *analysis;
+
     let mut others: Vec<Other> = Vec::new();
-    // An anomaly that breaks a claim is not allowed, even if it also breaks a guarantee that is not claimed.
-    let is_counted = |anomaly: &AnomalyRecord| {
-        let is_same = |other: &AnomalyRecord| (&other.name, &other.operations) == (&anomaly.name, &anomaly.operations);
-        !anomaly.claimed && record.anomalies.iter().any(|other| other.claimed && is_same(other))
-    };
-    let is_failing = |anomaly: &AnomalyRecord| failing.is_some_and(|first| std::ptr::eq(first, anomaly));
-    for anomaly in record.anomalies.iter().filter(|anomaly| !is_failing(anomaly) && !is_counted(anomaly)) {
-        let (name, breaks) = (both_names(anomaly, history), visible(&anomaly.breaks));
-        let is_repeated =
-            failing.is_some_and(|first| first.sentence == anomaly.sentence) && !anomaly.operations.is_empty();
-        let sentence = match is_repeated {
-            true => "in the same operations as the main failure".to_owned(),
-            false => shortened(&ShortNames::new(&analysis.transactions).apply(&anomaly.sentence), 400),
-        };
-        let same = others.iter_mut().find(|other| other.sentence == sentence && other.claimed == anomaly.claimed);
-        if let Some(same) = same {
-            for (names, name) in [(&mut same.name, name), (&mut same.breaks, breaks)] {
-                if !names.split(", ").any(|known| known == name) {
-                    *names = format!("{names}, {name}");
-                }
-            }
+    for anomaly in &record.anomalies {
+        let is_failing = failing.is_some_and(|failing| std::ptr::eq(failing, anomaly));
+        if is_failing || repeats_claimed(record, anomaly) {
             continue;
         }
+
+        let name = both_names(anomaly, history);
+        let breaks = visible(&anomaly.breaks);
+        let sentence = other_sentence(analysis, anomaly);
+        let same = others.iter_mut().find(|other| other.sentence == sentence && other.claimed == anomaly.claimed);
+        if let Some(same) = same {
+            add_name(&mut same.name, &name);
+            add_name(&mut same.breaks, &breaks);
+            continue;
+        }
+
         let is_claim = record.claims.iter().any(|claim| claim.claim == anomaly.breaks);
         others.push(Other {
             name,
@@ -332,4 +326,25 @@ fn others(analysis: &Analysis<'_>) -> Vec<Other> {
         });
     }
     others
+}
+
+/// An anomaly that breaks a claim is not allowed, even if it also breaks a guarantee that is not claimed.
+fn repeats_claimed(record: &RunRecord, anomaly: &AnomalyRecord) -> bool {
+    let mut claimed = record.anomalies.iter().filter(|other| other.claimed);
+    !anomaly.claimed && claimed.any(|other| other.name == anomaly.name && other.operations == anomaly.operations)
+}
+
+fn other_sentence(analysis: &Analysis<'_>, anomaly: &AnomalyRecord) -> String {
+    let is_repeated = analysis.failing.is_some_and(|failing| failing.sentence == anomaly.sentence);
+    if is_repeated && !anomaly.operations.is_empty() {
+        return "in the same operations as the main failure".to_owned();
+    }
+
+    shortened(&ShortNames::new(&analysis.transactions).apply(&anomaly.sentence), 400)
+}
+
+fn add_name(names: &mut String, name: &str) {
+    if !names.split(", ").any(|known| known == name) {
+        *names = format!("{names}, {name}");
+    }
 }

@@ -167,6 +167,34 @@ pub(crate) fn of_totals(scene: &Scene<'_>, totals: &[(u64, i64)], expected: i64)
     canvas.finish("The total of the bank", format!("The sum of all balances in each read; {expected} is expected."))
 }
 
+/// Faults of one kind that do not overlap.
+struct FaultRow<'a> {
+    kind: &'a str,
+    faults: Vec<&'a FaultRecord>,
+}
+
+impl FaultRow<'_> {
+    fn has_room_for(&self, fault: &FaultRecord, end: u64) -> bool {
+        self.kind == fault.kind
+            && self.faults.iter().all(|other| {
+                let is_after = fault.began.is_some_and(|began| other.ended.unwrap_or(end) <= began);
+                let is_before = fault.ended.zip(other.began).is_some_and(|(ended, began)| ended <= began);
+                is_after || is_before
+            })
+    }
+}
+
+fn fault_rows<'a>(faults: &[&'a FaultRecord], end: u64) -> Vec<FaultRow<'a>> {
+    let mut rows: Vec<FaultRow<'a>> = Vec::new();
+    for &fault in faults {
+        match rows.iter_mut().find(|row| row.has_room_for(fault, end)) {
+            Some(row) => row.faults.push(fault),
+            None => rows.push(FaultRow { kind: &fault.kind, faults: vec![fault] }),
+        }
+    }
+    rows
+}
+
 struct Canvas {
     axis: Axis,
     y: f64,
@@ -220,46 +248,43 @@ impl Canvas {
 
     /// Adds rows for the faults. Faults of the same kind share a row unless they overlap.
     fn faults(&mut self, faults: &[&FaultRecord], end: u64) {
-        let mut strips: Vec<(&str, Vec<&FaultRecord>)> = Vec::new();
-        let until = |fault: &FaultRecord| fault.ended.unwrap_or(end);
-        for fault in faults {
-            let free = strips.iter_mut().find(|(kind, on)| {
-                *kind == fault.kind
-                    && on.iter().all(|other| {
-                        Some(until(other)) <= fault.began || fault.ended.is_some_and(|ended| Some(ended) <= other.began)
-                    })
-            });
-            match free {
-                Some((_, on)) => on.push(fault),
-                None => strips.push((&fault.kind, vec![fault])),
-            }
+        let rows = fault_rows(faults, end);
+        let (shown, merged) = rows.split_at(rows.len().min(FAULT_STRIPS));
+
+        for row in shown {
+            let bands = row.faults.iter().filter_map(|fault| self.fault_band(fault, end, &fault.description));
+            self.strip(row.kind, bands.collect());
         }
-        let folded = strips.len().saturating_sub(FAULT_STRIPS);
-        for (kind, faults) in strips.iter().take(FAULT_STRIPS) {
-            let band = |fault: &&FaultRecord| Some(self.band("fault", fault.began?, until(fault), &fault.description));
-            self.strip(kind, faults.iter().filter_map(band).collect());
-        }
-        if folded > 0 {
-            let more = strips.iter().skip(FAULT_STRIPS).flat_map(|(_, faults)| faults);
-            let bands = more.filter_map(|fault| {
+        if !merged.is_empty() {
+            let bands = merged.iter().flat_map(|row| &row.faults).filter_map(|fault| {
                 let words = format!("{} {}", fault.kind, fault.description);
-                Some(Rect { text: String::new(), ..self.band("fault", fault.began?, until(fault), &words) })
+                Some(Rect { text: String::new(), ..self.fault_band(fault, end, &words)? })
             });
-            self.strip(&format!("{folded} more"), bands.collect());
+            self.strip(&format!("{} more", merged.len()), bands.collect());
         }
+
         for fault in faults {
-            let Some(began) = fault.began else { continue };
-            for (time, inside) in
-                [(began, began as f64 > self.axis.from), (until(fault), (until(fault) as f64) < self.axis.to)]
-            {
-                if inside {
-                    self.picture.edges.push(self.line("edge fault-edge", time));
-                }
+            if let Some(began) = fault.began {
+                self.tint(began, fault.ended.unwrap_or(end));
             }
-            let (x, width) = self.extent(began, until(fault));
-            let tint = Rect { class: "tint", x: px(x), y: px(self.y), width: px(width), ..Rect::default() };
-            self.picture.tints.push(tint);
         }
+    }
+
+    fn fault_band(&self, fault: &FaultRecord, end: u64, words: &str) -> Option<Rect> {
+        Some(self.band("fault", fault.began?, fault.ended.unwrap_or(end), words))
+    }
+
+    /// Shades the time of a fault, and draws a line at each of its ends that lies within the chart.
+    fn tint(&mut self, from: u64, to: u64) {
+        if from as f64 > self.axis.from {
+            self.picture.edges.push(self.line("edge fault-edge", from));
+        }
+        if (to as f64) < self.axis.to {
+            self.picture.edges.push(self.line("edge fault-edge", to));
+        }
+
+        let (x, width) = self.extent(from, to);
+        self.picture.tints.push(Rect { class: "tint", x: px(x), y: px(self.y), width: px(width), ..Rect::default() });
     }
 
     /// Adds a row for each value that the register must, or may, have held.

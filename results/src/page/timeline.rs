@@ -28,9 +28,10 @@ use super::lanes::lanes;
 use super::totals::Totals;
 use super::{RunPage, Source, states};
 use crate::explain::client_labels::{LANE, client_labels};
-use crate::explain::roles::Answer;
+use crate::explain::roles::{Answer, Band};
 use crate::explain::witness::{FaultRow, Witness, client_words};
 use crate::packed::packed;
+use crate::record::trace::TraceLine;
 use crate::record::{FaultRecord, RunRecord};
 use crate::text::{ECHOING, counted, grouped, seconds, shortened, visible};
 use strings::{Strings, Texts};
@@ -326,24 +327,16 @@ fn faults(faults: &[FaultRecord], end: u64, unit: u64) -> Vec<FaultBand> {
 
 fn nodes(analysis: &Analysis<'_>, unit: u64) -> Vec<NodeBands> {
     let trace = if analysis.page.record.has_programs() { analysis.page.trace } else { &[] };
-    let logs = |node: &str| {
-        let own = trace.iter().filter(|line| line.event == "log" && line.node == node);
-        own.filter_map(|line| Some((line.time / unit, shortened(line.text("message")?, LONGEST_VALUE)))).collect()
-    };
-    (analysis.bands)
-        .iter()
-        .map(|(name, bands)| NodeBands {
-            name: visible(name),
-            logs: logs(name),
-            bands: bands
-                .iter()
-                .map(|band| {
-                    let epoch = band.epoch_words();
-                    (band.from / unit, band.to / unit, band.state.class(), band.word(), epoch)
-                })
-                .collect(),
-        })
-        .collect()
+    analysis.bands.iter().map(|(name, bands)| node_bands(name, bands, trace, unit)).collect()
+}
+
+fn node_bands(name: &str, bands: &[Band<'_>], trace: &[TraceLine], unit: u64) -> NodeBands {
+    let bands =
+        bands.iter().map(|band| (band.from / unit, band.to / unit, band.state.class(), band.word(), band.epoch_words()));
+
+    let lines = trace.iter().filter(|line| line.event == "log" && line.node == name);
+    let logs = lines.filter_map(|line| Some((line.time / unit, shortened(line.text("message")?, LONGEST_VALUE))));
+    NodeBands { name: visible(name), bands: bands.collect(), logs: logs.collect() }
 }
 
 fn phases(record: &RunRecord, unit: u64) -> Vec<(u64, &'static str)> {

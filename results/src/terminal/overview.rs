@@ -148,26 +148,29 @@ impl Overview<'_> {
 
     /// Returns the runs that held, for each system. If there is only one system, for each mode or workload.
     fn shares(&self, most: usize) -> Vec<String> {
-        let names: [fn(&RunRecord) -> &str; 3] = [|run| &run.system, |run| &run.mode, |run| &run.workload];
-        let distinct = |name: &fn(&RunRecord) -> &str| {
-            let mut seen: Vec<&str> = Vec::new();
-            for run in self.runs.listed().iter().map(name) {
-                if !seen.contains(&run) {
-                    seen.push(run);
-                }
+        let groupings: [fn(&RunRecord) -> &str; 3] = [|run| &run.system, |run| &run.mode, |run| &run.workload];
+        for name_of in groupings {
+            let cells = self.shares_by(name_of);
+            if cells.len() > 1 {
+                return in_columns(&cells, most);
             }
-            seen
-        };
-        let Some((name, groups)) = names.iter().map(|name| (name, distinct(name))).find(|(_, groups)| groups.len() > 1)
-        else {
-            return Vec::new();
-        };
-        let share = |group: &&str| {
-            let held = self.runs.count(|run| name(run) == *group && run.verdict == VerdictWord::Valid);
-            format!("{held}/{}", self.runs.count(|run| name(run) == *group))
-        };
-        let cells: Vec<(&str, String)> = groups.iter().map(|group| (*group, share(group))).collect();
-        in_columns(&cells, most)
+        }
+        Vec::new()
+    }
+
+    /// Returns each name with the share of its runs that held, such as `9/10`.
+    fn shares_by(&self, name_of: fn(&RunRecord) -> &str) -> Vec<(&str, String)> {
+        let mut cells: Vec<(&str, String)> = Vec::new();
+        for name in self.runs.listed().iter().map(name_of) {
+            if cells.iter().any(|(known, _)| *known == name) {
+                continue;
+            }
+
+            let held = self.runs.count(|run| name_of(run) == name && run.verdict == VerdictWord::Valid);
+            let all = self.runs.count(|run| name_of(run) == name);
+            cells.push((name, format!("{held}/{all}")));
+        }
+        cells
     }
 
     /// Returns the states that runs reached, and the anomalies that the modes allow.

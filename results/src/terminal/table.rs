@@ -4,13 +4,15 @@ use comfy_table::{CellAlignment, ColumnConstraint, ContentArrangement, Table, pr
 use shakedown_checkers::sorting::SharedSort;
 
 use crate::record::tally::{Group, Tally};
-use crate::record::{ONLY_MODE, VerdictWord};
+use crate::record::{ONLY_MODE, RunRecord, VerdictWord};
 use crate::visible;
 
 /// The width of tables that aren't written to a terminal.
 const WIDTH: u16 = 150;
 /// The width from which a table shows all columns.
 const WIDE: u16 = 100;
+
+const HEADINGS: [&str; 9] = ["mode", "workload", "guarantees", "seeds", "held", "broken", "undecided", "seen", "reach"];
 
 /// The number of anomalies named in a row of the table.
 const SEEN: usize = 2;
@@ -22,51 +24,20 @@ pub fn table(tally: &Tally) -> String {
 
 /// Narrow tables omit the claims and the other anomalies, which the HTML page shows.
 fn table_in(tally: &Tally, columns: u16) -> String {
-    let mut rows: Vec<(String, Group<'_>)> = Vec::new();
-    for (record, runs) in tally.weighted() {
-        let key = format!("{}\0{}\0{}\0{:?}", record.system, record.mode, record.workload, record.defect);
-        match rows.iter_mut().find(|(known, _)| *known == key) {
-            Some((_, group)) => group.0.push((record, runs)),
-            None => rows.push((key, Group(vec![(record, runs)]))),
-        }
-    }
+    let is_wide = columns >= WIDE;
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_content_arrangement(ContentArrangement::Dynamic);
     table.set_width(columns);
-    let is_wide = columns >= WIDE;
-    let shown = |cells: [String; 9]| {
-        cells.into_iter().enumerate().filter(move |(at, _)| is_wide || !matches!(at, 2 | 7)).map(|(_, cell)| cell)
-    };
-    let names = ["mode", "workload", "guarantees", "seeds", "held", "broken", "undecided", "seen", "reach"];
-    table.set_header(shown(names.map(str::to_owned)));
-    for (_, group) in rows {
-        let first = group.first();
-        let count = |word: VerdictWord| group.with_verdict(word).to_string();
-        let claims: Vec<&str> = first.claims.iter().map(|claim| claim.claim.as_str()).collect();
-        let reached = tally.reach_like(first).filter(|reached| reached.runs > 0).count();
-        let reach = format!("{reached}/{}", first.reach.len());
-        let between = if is_wide { "/" } else { "/\n" };
-        table.add_row(shown([
-            if first.mode == ONLY_MODE {
-                visible(&first.system)
-            } else {
-                format!("{}{between}{}", visible(&first.system), visible(&first.mode))
-            },
-            visible(&first.workload),
-            visible(&claims.join(", ")),
-            group.runs().to_string(),
-            count(VerdictWord::Valid),
-            count(VerdictWord::Invalid),
-            count(VerdictWord::Unknown),
-            visible(&seen(&group)),
-            reach,
-        ]));
+
+    table.set_header(shown(HEADINGS, is_wide));
+    for group in groups(tally) {
+        table.add_row(shown(cells(tally, &group, is_wide), is_wide));
     }
-    for (at, name) in shown(names.map(str::to_owned)).enumerate() {
-        let Some(column) = table.column_mut(at) else { continue };
+
+    for (column, heading) in table.column_iter_mut().zip(shown(HEADINGS, is_wide)) {
         column.set_padding((0, if is_wide { 2 } else { 1 }));
-        match name.as_str() {
+        match heading {
             // Names may break after a hyphen, but not inside a word.
             "mode" | "workload" => _ = column.set_delimiter('-'),
             "guarantees" | "seen" => {}
@@ -78,6 +49,50 @@ fn table_in(tally: &Tally, columns: u16) -> String {
         }
     }
     table.to_string()
+}
+
+fn shown<T>(cells: [T; HEADINGS.len()], is_wide: bool) -> impl Iterator<Item = T> {
+    let cells = HEADINGS.into_iter().zip(cells);
+    cells.filter(move |(heading, _)| is_wide || !matches!(*heading, "guarantees" | "seen")).map(|(_, cell)| cell)
+}
+
+/// Returns the runs of each row, in the order of their first appearance.
+fn groups(tally: &Tally) -> Vec<Group<'_>> {
+    let mut groups: Vec<Group<'_>> = Vec::new();
+    for (record, runs) in tally.weighted() {
+        match groups.iter_mut().find(|group| share_row(group.first(), record)) {
+            Some(group) => group.0.push((record, runs)),
+            None => groups.push(Group(vec![(record, runs)])),
+        }
+    }
+    groups
+}
+
+fn share_row(one: &RunRecord, other: &RunRecord) -> bool {
+    one.system == other.system && one.mode == other.mode && one.workload == other.workload && one.defect == other.defect
+}
+
+fn cells(tally: &Tally, group: &Group<'_>, is_wide: bool) -> [String; HEADINGS.len()] {
+    let first = group.first();
+    let mut mode = visible(&first.system);
+    if first.mode != ONLY_MODE {
+        mode += if is_wide { "/" } else { "/\n" };
+        mode += &visible(&first.mode);
+    }
+
+    let claims: Vec<&str> = first.claims.iter().map(|claim| claim.claim.as_str()).collect();
+    let reached = tally.reach_like(first).filter(|reached| reached.runs > 0).count();
+    [
+        mode,
+        visible(&first.workload),
+        visible(&claims.join(", ")),
+        group.runs().to_string(),
+        group.with_verdict(VerdictWord::Valid).to_string(),
+        group.with_verdict(VerdictWord::Invalid).to_string(),
+        group.with_verdict(VerdictWord::Unknown).to_string(),
+        visible(&seen(group)),
+        format!("{reached}/{}", first.reach.len()),
+    ]
 }
 
 /// Returns the anomalies that the mode allows, with the number of runs that showed them.
@@ -93,7 +108,6 @@ fn seen(group: &Group<'_>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::RunRecord;
 
     fn run(system: &str, mode: &str, workload: &str) -> RunRecord {
         let outcomes = r#"{"ok":90,"fail":3,"info":7}"#;

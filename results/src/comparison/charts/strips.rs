@@ -132,7 +132,6 @@ fn over_time(
     situations: &[Option<&Situation>],
     height: impl Fn(&Interval, Kind) -> Option<f64>,
 ) -> Option<Chart> {
-    let seconds = |course: &Course, intervals: f64| intervals * course.interval_ms / 1e3;
     let courses = situations.iter().flatten().map(|situation| &situation.course);
     let longest = courses.map(|course| seconds(course, course.intervals.len() as f64)).reduce(f64::max)?;
     if longest == 0.0 {
@@ -140,33 +139,53 @@ fn over_time(
     }
 
     let clock = Axis::linear([0.0, longest], ACROSS);
-    let strip = |Situation { course, .. }: &Situation| {
-        let middles = || (0..).map(|nth| clock.at(seconds(course, f64::from(nth) + 0.5)));
-        let curve = |kind| path(course.intervals.iter().zip(middles()).map(|(one, x)| Some([x, height(one, kind)?])));
-        let ends = course.failure_ms.map(|times| times.map(|time| clock.at(time / 1e3)));
-        Strip { band: ends.map(|[from, to]| [from, to - from]), reads: curve(Kind::Read), writes: curve(Kind::Write) }
-    };
-    Some(Chart { title: title.to_owned(), scale, ticks: ticks(clock, "s"), strips: strips(situations, strip) })
+    let strips = strips(situations, |Situation { course, .. }| Strip {
+        band: failure_band(course, clock),
+        reads: time_curve(course, clock, |interval| height(interval, Kind::Read)),
+        writes: time_curve(course, clock, |interval| height(interval, Kind::Write)),
+    });
+    Some(Chart { title: title.to_owned(), scale, ticks: ticks(clock, "s"), strips })
+}
+
+fn seconds(course: &Course, intervals: f64) -> f64 {
+    intervals * course.interval_ms / 1e3
+}
+
+fn failure_band(course: &Course, clock: Axis) -> Option<[f64; 2]> {
+    let [from, to] = course.failure_ms?.map(|time| clock.at(time / 1e3));
+    Some([from, to - from])
+}
+
+/// Each point stands in the middle of its interval.
+fn time_curve(course: &Course, clock: Axis, height: impl Fn(&Interval) -> Option<f64>) -> String {
+    let middles = (0..).map(|nth| clock.at(seconds(course, f64::from(nth) + 0.5)));
+    path(course.intervals.iter().zip(middles).map(|(interval, x)| Some([x, height(interval)?])))
 }
 
 /// Each curve shows the share of answers that took at most a given time.
 fn distribution(situations: &[Option<&Situation>]) -> Option<Chart> {
-    let all = || situations.iter().flatten().flat_map(|one| Kind::BOTH.map(|kind| percentiles(one, kind))).flatten();
-    all().next()?;
+    let curves = situations.iter().flatten().flat_map(|situation| Kind::BOTH.map(|kind| percentiles(situation, kind)));
+    let mut latencies = curves.flatten().copied().peekable();
+    latencies.peek()?;
 
-    let times = Axis::for_times(all().copied(), ACROSS);
-    let shares = Axis::linear([0.0, 100.0], UP);
-    let strip = |situation: &Situation| {
-        let point = |(time, percent): (&f64, u8)| Some([times.at(*time), shares.at(percent.into())]);
-        let curve = |kind| path(percentiles(situation, kind).iter().zip(1..100).map(point).step_by(2));
-        Strip { band: None, reads: curve(Kind::Read), writes: curve(Kind::Write) }
-    };
+    let times = Axis::for_times(latencies, ACROSS);
+    let strips = strips(situations, |situation| Strip {
+        band: None,
+        reads: distribution_curve(percentiles(situation, Kind::Read), times),
+        writes: distribution_curve(percentiles(situation, Kind::Write), times),
+    });
     Some(Chart {
         title: "Latency distribution".to_owned(),
         scale: "percentiles 1 to 99".to_owned(),
         ticks: ticks(times, "ms"),
-        strips: strips(situations, strip),
+        strips,
     })
+}
+
+fn distribution_curve(percentiles: &[f64], times: Axis) -> String {
+    let shares = Axis::linear([0.0, 100.0], UP);
+    let odd_percentiles = percentiles.iter().zip(1..100_u8).step_by(2);
+    path(odd_percentiles.map(|(time, percent)| Some([times.at(*time), shares.at(percent.into())])))
 }
 
 fn strips(situations: &[Option<&Situation>], strip: impl Fn(&Situation) -> Strip) -> Vec<Strip> {

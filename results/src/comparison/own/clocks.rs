@@ -28,19 +28,22 @@ pub(super) fn table<'a>(study: &Study, modes: &[&'a MeasuredMode]) -> Table<'a> 
 
 /// Says which clocks show that a lost write conflicted with the other one.
 fn losses(modes: &[&MeasuredMode]) -> String {
-    let noticed = |mode: &&MeasuredMode| median(mode, "older-writes-won-noticed");
-    let (knowing, others): (Vec<&MeasuredMode>, Vec<&MeasuredMode>) = modes.iter().partition(|mode| noticed(mode) > 0);
-    let names = |modes: &[&MeasuredMode]| listed(&modes.iter().map(|mode| visible(&mode.mode)).collect::<Vec<_>>());
-    match (&knowing[..], &others[..]) {
-        ([], _) => "No clock shows which of the lost writes were in conflict".to_owned(),
-        (knowing, []) => format!("{} shows which of the lost writes were in conflict", names(knowing)),
-        (knowing, others) => {
-            let noticed = grouped(knowing.iter().map(noticed).sum());
-            format!(
-                "{} shows {noticed} of its lost writes as conflicts; {} lose them silently",
-                names(knowing),
-                names(others)
-            )
-        }
+    let (noticing, silent): (Vec<&MeasuredMode>, Vec<_>) = modes.iter().partition(|mode| noticed_losses(mode) > 0);
+    if noticing.is_empty() {
+        return "No clock shows which of the lost writes were in conflict".to_owned();
     }
+    if silent.is_empty() {
+        return format!("{} shows which of the lost writes were in conflict", names(&noticing));
+    }
+
+    let noticed = grouped(noticing.iter().map(|mode| noticed_losses(mode)).sum());
+    format!("{} shows {noticed} of its lost writes as conflicts; {} lose them silently", names(&noticing), names(&silent))
+}
+
+fn noticed_losses(mode: &MeasuredMode) -> u64 {
+    median(mode, "older-writes-won-noticed")
+}
+
+fn names(modes: &[&MeasuredMode]) -> String {
+    listed(&Vec::from_iter(modes.iter().map(|mode| visible(&mode.mode))))
 }

@@ -148,27 +148,29 @@ pub(super) fn measured(report: &Report<'_>, modes: &[&MeasuredMode], focus: &Foc
 
 /// Returns the columns of records that have only totals.
 pub(super) fn totals(modes: &[&MeasuredMode]) -> Vec<Column> {
-    let median =
-        |mode: &MeasuredMode| Entry::new([Reading::new(Figure::from_values(mode.calm.p50_ms), Cell::latency, "ms")]);
-    let mut columns = vec![Column::new(Subject::Latency, "median latency", modes, median)];
-
-    type Total = fn(&ModeRecord) -> ServiceRecord;
-    let totals: [(&str, Total); 4] = [
-        ("no failure", |mode| mode.calm),
-        ("majority", |mode| mode.majority),
-        ("minority", |mode| mode.minority),
-        ("a node down", |mode| mode.one_dead),
+    let columns = [
+        Column::new(Subject::Latency, "median latency", modes, total_latency),
+        total_served(modes, "no failure", |mode| mode.calm),
+        total_served(modes, "majority", |mode| mode.majority),
+        total_served(modes, "minority", |mode| mode.minority),
+        total_served(modes, "a node down", |mode| mode.one_dead),
+        Column::new(Subject::Harm, "lost writes", modes, most_lost_writes),
     ];
-    for (circumstance, total) in totals {
-        let entry = |mode: &MeasuredMode| Entry::new([share(Figure::from_values(total(mode).availability()))]);
-        let column = Column::new(Subject::Service, "served", modes, entry);
-        columns.push(Column { circumstance: circumstance.to_owned(), ..column });
-    }
-
-    let lost = |mode: &MeasuredMode| Figure::from_values(mode.most.get("lost").map(|lost| *lost as f64));
-    let entry = |mode: &MeasuredMode| Entry::new([Reading::new(lost(mode), Cell::number, "at most")]);
-    columns.push(Column::new(Subject::Harm, "lost writes", modes, entry));
     columns.into_iter().filter(Column::is_measured).collect()
+}
+
+fn total_latency(mode: &MeasuredMode) -> Entry {
+    Entry::new([Reading::new(Figure::from_values(mode.calm.p50_ms), Cell::latency, "ms")])
+}
+
+fn total_served(modes: &[&MeasuredMode], circumstance: &str, service: fn(&ModeRecord) -> ServiceRecord) -> Column {
+    let entry = |mode: &MeasuredMode| Entry::new([share(Figure::from_values(service(mode).availability()))]);
+    Column { circumstance: circumstance.to_owned(), ..Column::new(Subject::Service, "served", modes, entry) }
+}
+
+fn most_lost_writes(mode: &MeasuredMode) -> Entry {
+    let lost = Figure::from_values(mode.most.get("lost").map(|lost| *lost as f64));
+    Entry::new([Reading::new(lost, Cell::number, "at most")])
 }
 
 fn share(figure: Option<Figure>) -> Reading {
@@ -279,24 +281,27 @@ fn served_in_partition(
 ) -> Vec<Column> {
     let mut columns = Vec::new();
     for &kind in kinds {
-        let is_shown =
-            |side: &&Group| kind == Kind::Write || modes.iter().any(|mode| reads_differ(mode, partition, side));
-        let sides: Vec<&Group> = partition.sides.iter().filter(is_shown).collect();
+        let mut sides = Vec::from_iter(&partition.sides);
+        if kind != Kind::Write {
+            sides.retain(|side| modes.iter().any(|mode| reads_differ(mode, partition, side)));
+        }
         if sides.is_empty() {
             continue;
         }
 
-        let entry = |mode: &MeasuredMode| {
-            let reading = |side: &&Group| {
-                let label = visible(&report.group_label(partition, side));
-                share(mode.service(partition, side, kind).availability).labelled(&label)
-            };
-            Entry { details: vec![tails(mode, partition, &[kind])], ..Entry::new(sides.iter().map(reading)) }
-        };
-        columns
-            .push(Column::new(Subject::Service, &format!("{}s served", kind.name()), modes, entry).during(partition));
+        let quantity = format!("{}s served", kind.name());
+        let entry = |mode: &MeasuredMode| served_on_sides(report, mode, partition, &sides, kind);
+        columns.push(Column::new(Subject::Service, &quantity, modes, entry).during(partition));
     }
     columns
+}
+
+fn served_on_sides(report: &Report<'_>, mode: &MeasuredMode, partition: &Situation, sides: &[&Group], kind: Kind) -> Entry {
+    let readings = sides.iter().map(|side| {
+        let label = visible(&report.group_label(partition, side));
+        share(mode.service(partition, side, kind).availability).labelled(&label)
+    });
+    Entry { details: vec![tails(mode, partition, &[kind])], ..Entry::new(readings) }
 }
 
 fn reads_differ(mode: &MeasuredMode, partition: &Situation, side: &Group) -> bool {

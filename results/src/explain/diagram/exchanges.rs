@@ -8,6 +8,7 @@ use shakedown_checkers::Outcome;
 use super::Delivery;
 use super::items::{Item, Place, Source, on};
 use super::scene::{Actor, CLIENTS, Scene};
+use crate::explain::witness::Proof;
 use crate::record::traffic::{Instant, Message, Part};
 
 /// A request shares the row of its invocation if it is sent at most this many nanoseconds later.
@@ -15,68 +16,98 @@ const REQUEST_DELAY: u64 = 20_000_000;
 
 /// Returns the messages, and the invocations and completions of the proof.
 pub(crate) fn collect<'a>(scene: &'a Scene<'a>) -> Vec<Item<'a>> {
-    let messages = &scene.traffic.messages;
-    let mut requests = HashMap::new();
-    let mut responses = HashMap::new();
-    let mut believed = HashMap::new();
-    for (position, message) in messages.iter().enumerate() {
-        if message.is_overhead || message.is_duplicate {
-            continue;
-        }
-        let Some(proof) = scene.proof(message.operation) else { continue };
-        let delay = proof.to.zip(message.arrived).and_then(|(to, arrived)| to.checked_sub(arrived));
+    let shared =
+        if scene.traffic.steps.is_empty() { SharedRows::from_times(scene) } else { SharedRows::from_steps(scene) };
 
-        if message.from == CLIENTS && !message.is_late && message.sent.saturating_sub(proof.from) <= REQUEST_DELAY {
-            requests.entry(proof.index).or_insert(position);
-        } else if message.to == CLIENTS && !message.is_late && proof.outcome != Outcome::Info {
-            // Of several responses, the client knows which one it believed.
-            if delay.is_some() && scene.answers.get(&proof.index).is_some_and(|answer| answer.node == message.from) {
-                believed.insert(proof.index, position);
-            } else if delay == Some(0) {
-                responses.insert(proof.index, position);
-            }
-        }
-    }
-    responses.extend(believed);
-    if !scene.traffic.steps.is_empty() {
-        // A request has the row of the step that reads it.
-        requests.clear();
-        responses.clear();
-        for proof in scene.proofs.iter().filter(|proof| proof.outcome != Outcome::Info) {
-            let last = scene.traffic.replies.get(&proof.index).and_then(|replies| replies.last().copied());
-            let last = last.filter(|last| messages[*last].read.map(|read| read.at) == proof.to);
-            responses.extend(last.map(|last| (proof.index, last)));
-        }
-    }
-
-    let mut remaining: Vec<Option<&Message>> = messages.iter().map(Some).collect();
+    // A message that shares the row of an operation is taken out, so that it gets no row of its own.
+    let mut remaining: Vec<Option<&Message>> = scene.traffic.messages.iter().map(Some).collect();
     let mut items = Vec::new();
     for proof in scene.proofs.iter().chain(&scene.harm) {
-        let mut take = |positions: &HashMap<u64, usize>| remaining[*positions.get(&proof.index)?].take();
-        let request = take(&requests);
-        let response = take(&responses);
-        let item = |source, instant, message: Option<&'a Message>| {
-            let place = message.map_or(on(Actor::Client(proof.process)), |message| link(scene, message));
-            Item::new(source, instant, vec![place], Some(proof.index))
-        };
+        let request = shared.requests.get(&proof.index).and_then(|position| remaining[*position].take());
+        let response = shared.responses.get(&proof.index).and_then(|position| remaining[*position].take());
 
-        let first = || messages.iter().find(|message| message.operation == Some(proof.index));
-        let invoked = within(proof.from, request.or_else(first).map(sending));
-        items.push(item(Source::Invocation(proof, request), invoked, request));
+        let first_message =
+            request.or_else(|| scene.traffic.messages.iter().find(|message| message.operation == Some(proof.index)));
+        let invoked = within(proof.from, first_message.map(sending));
+        let place = operation_place(scene, proof, request);
+        items.push(Item::new(Source::Invocation(proof, request), invoked, vec![place], Some(proof.index)));
+
         if let Some(to) = proof.to {
             let completed = within(to, response.and_then(|response| response.read)).max(invoked);
-            items.push(item(Source::Completion(proof, response), completed, response));
+            let place = operation_place(scene, proof, response);
+            items.push(Item::new(Source::Completion(proof, response), completed, vec![place], Some(proof.index)));
         }
     }
 
-    for message in remaining.into_iter().flatten() {
-        // A late message or a duplicate has its effect when it arrives. Beside steps, a reply stands where it is read.
-        let is_late =
-            message.is_late || message.is_duplicate || message.to == CLIENTS && !scene.traffic.steps.is_empty();
-        let instant = reading(message).filter(|read| is_late && read.at <= scene.end).unwrap_or(sending(message));
-        items.push(Item::new(Source::Message(message), instant, vec![link(scene, message)], message.operation));
-    }
+    items.extend(remaining.into_iter().flatten().map(|message| message_item(scene, message)));
     items
+}
+
+/// The positions of the messages that share the row of an invocation or a completion, by the index of the operation.
+#[derive(Default)]
+struct SharedRows {
+    requests: HashMap<u64, usize>,
+    responses: HashMap<u64, usize>,
+}
+
+impl SharedRows {
+    fn from_times(scene: &Scene<'_>) -> SharedRows {
+        let mut shared = SharedRows::default();
+        let mut believed = HashMap::new();
+        for (position, message) in scene.traffic.messages.iter().enumerate() {
+            if message.is_overhead || message.is_duplicate || message.is_late {
+                continue;
+            }
+            let Some(proof) = scene.proof(message.operation) else { continue };
+
+            if message.from == CLIENTS && message.sent.saturating_sub(proof.from) <= REQUEST_DELAY {
+                shared.requests.entry(proof.index).or_insert(position);
+                continue;
+            }
+            if message.to != CLIENTS || proof.outcome == Outcome::Info {
+                continue;
+            }
+
+            let Some((arrived, completed)) = message.arrived.zip(proof.to) else { continue };
+            let is_believed = scene.answers.get(&proof.index).is_some_and(|answer| answer.node == message.from);
+            if is_believed && arrived <= completed {
+                believed.insert(proof.index, position);
+            } else if arrived == completed {
+                shared.responses.insert(proof.index, position);
+            }
+        }
+
+        // Of several responses, the client knows which one it believed.
+        shared.responses.extend(believed);
+        shared
+    }
+
+    /// Only responses share a row, because a request has the row of the step that reads it.
+    fn from_steps(scene: &Scene<'_>) -> SharedRows {
+        let mut shared = SharedRows::default();
+        for proof in scene.proofs.iter().filter(|proof| proof.outcome != Outcome::Info) {
+            if let Some(&last) = scene.traffic.replies.get(&proof.index).and_then(|replies| replies.last())
+                && scene.traffic.messages[last].read.map(|read| read.at) == proof.to
+            {
+                shared.responses.insert(proof.index, last);
+            }
+        }
+        shared
+    }
+}
+
+fn operation_place<'a>(scene: &Scene<'a>, proof: &Proof, message: Option<&'a Message>) -> Place<'a> {
+    message.map_or(on(Actor::Client(proof.process)), |message| link(scene, message))
+}
+
+fn message_item<'a>(scene: &Scene<'a>, message: &'a Message) -> Item<'a> {
+    // A late message or a duplicate has its effect when it arrives. Beside steps, a reply stands where it is read.
+    let is_late = message.is_late || message.is_duplicate || message.to == CLIENTS && !scene.traffic.steps.is_empty();
+    let instant = match reading(message) {
+        Some(read) if is_late && read.at <= scene.end => read,
+        _ => sending(message),
+    };
+    Item::new(Source::Message(message), instant, vec![link(scene, message)], message.operation)
 }
 
 /// Steps show all messages but those that clients read. A wrong result may rest on several of these.

@@ -12,6 +12,7 @@ use super::{Arrow, Condition, Delivery, Diagram, Kind, LONG, Lane, LaneState, Ro
 use crate::explain::events;
 use crate::explain::roles::{self, Band, State};
 use crate::explain::witness::Proof;
+use crate::record::FaultRecord;
 use crate::record::trace::TraceLine;
 use crate::record::traffic::{DiskSync, Message};
 use crate::text;
@@ -87,44 +88,32 @@ fn certain_operation(item: &Item<'_>) -> Option<u64> {
 
 /// The parts of a row that depend on its kind.
 fn content(scene: &Scene<'_>, item: &Item<'_>) -> Row {
-    let plain = |text: String| Row { text, ..Row::default() };
-    let at = |source: Option<&str>, row: Row| Row { source: source.unwrap_or_default().to_owned(), ..row };
-
     match item.source {
-        Source::Message(message) => {
-            let mut row = Row::from_message(message);
-            row.since = item.has(Delivery::Late).then_some(message.sent);
-            if let Some(answer) = item.answer {
-                row.answer = answer.label.to_string();
-                row.whole = format!("{}\n→ {}", row.whole, Row::from_message(answer).whole);
-            }
-            row
-        }
+        Source::Message(message) => message_row(item, message),
         Source::Step(step) => effects::row(scene, step),
         Source::Sync(sync) => Row {
+            text: sync_words(sync, item.at),
             since: (sync.began < item.at && item.count == 1).then_some(sync.began),
-            ..plain(sync_words(sync, item.at))
+            ..Row::default()
         },
-        Source::File(change) => plain(change.words.clone()),
-        Source::Event(line) => {
-            let whole = format!("{} {}", line.event, content_of(line));
-            at(item.code, Row { whole, ..plain(events::event_words(line)) })
+        Source::File(change) => Row { text: change.words.clone(), ..Row::default() },
+        Source::Event(line) => Row {
+            text: events::event_words(line),
+            whole: format!("{} {}", line.event, content_of(line)),
+            source: item.code.unwrap_or_default().to_owned(),
+            ..Row::default()
+        },
+        Source::Log(line) => Row {
+            text: log_words(line),
+            whole: content_of(line),
+            source: line.text("source").unwrap_or_default().to_owned(),
+            ..Row::default()
+        },
+        Source::Fault(fault) => fault_row(fault, item.at),
+        Source::Invocation(proof, request) => {
+            let title = scene.operations.get(&proof.index).copied().map(invocation_words).unwrap_or_default();
+            of_operation(proof, title, request)
         }
-        Source::Log(line) => at(line.text("source"), Row { whole: content_of(line), ..plain(log_words(line)) }),
-        Source::Fault(fault) if fault.is_request() => {
-            let undone = fault.ended.filter(|ended| *ended > item.at).map(text::seconds);
-            let undone = undone.map(|at| format!("; undo requested at {at}")).unwrap_or_default();
-            let text = format!("{}, requested{undone}", fault.description);
-            Row { title: fault.kind.clone(), until: Some(item.at), ..plain(text) }
-        }
-        Source::Fault(fault) => {
-            Row { title: fault.kind.clone(), until: fault.ended, ..plain(fault.description.clone()) }
-        }
-        Source::Invocation(proof, request) => of_operation(
-            proof,
-            scene.operations.get(&proof.index).copied().map(invocation_words).unwrap_or_default(),
-            request,
-        ),
         Source::Completion(proof, response) => Row {
             // Of two replicas that disagree, either may be the wrong one.
             is_wrong: scene.wrong == Some(proof.index)
@@ -132,17 +121,45 @@ fn content(scene: &Scene<'_>, item: &Item<'_>) -> Row {
                 && scene.anomaly.name != "divergence",
             ..of_operation(proof, completion_words(proof), response)
         },
-        Source::Failure => {
-            let mut title = match &*scene.anomaly.name {
-                "failure" => "exit".to_owned(),
-                name => text::anomaly_words(name),
-            };
-            if scene.is_judged_at_end() {
-                title += " (judged at the end)";
-            }
-            at(item.code, Row { title, is_wrong: true, ..plain(scene.anomaly.sentence.clone()) })
-        }
+        Source::Failure => failure_row(scene, item),
     }
+}
+
+fn message_row(item: &Item<'_>, message: &Message) -> Row {
+    let mut row = Row::from_message(message);
+    row.since = item.has(Delivery::Late).then_some(message.sent);
+    if let Some(answer) = item.answer {
+        row.answer = answer.label.to_string();
+        row.whole = format!("{}\n→ {}", row.whole, Row::from_message(answer).whole);
+    }
+    row
+}
+
+fn fault_row(fault: &FaultRecord, at: u64) -> Row {
+    let title = fault.kind.clone();
+    if !fault.is_request() {
+        return Row { title, text: fault.description.clone(), until: fault.ended, ..Row::default() };
+    }
+
+    // The cluster carries out a request later or never, so its row has no duration.
+    let mut text = format!("{}, requested", fault.description);
+    if let Some(ended) = fault.ended.filter(|ended| *ended > at) {
+        text += &format!("; undo requested at {}", text::seconds(ended));
+    }
+    Row { title, text, until: Some(at), ..Row::default() }
+}
+
+fn failure_row(scene: &Scene<'_>, item: &Item<'_>) -> Row {
+    let mut title = match &*scene.anomaly.name {
+        "failure" => "exit".to_owned(),
+        name => text::anomaly_words(name),
+    };
+    if scene.is_judged_at_end() {
+        title += " (judged at the end)";
+    }
+
+    let source = item.code.unwrap_or_default().to_owned();
+    Row { title, text: scene.anomaly.sentence.clone(), source, is_wrong: true, ..Row::default() }
 }
 
 impl Row {

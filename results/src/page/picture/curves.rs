@@ -58,52 +58,66 @@ impl Canvas {
     /// Plots the answers per second, and if the nodes report them, the attempts for each request and the times for which
     /// requests waited in queues.
     pub(super) fn load(&mut self, history: &History, trace: &[TraceLine]) {
-        let of = |event: &'static str| trace.iter().filter(move |line| line.event == event);
-        let asked = history.operations().filter_map(|operation| operation.invoked_at()).map(|at| (at, 0));
-        let asked = self.slices(WIDE_SLICES, asked);
+        let asked = self.counts(history.operations().filter_map(|operation| operation.invoked_at()));
         let answered = history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
-        let answered = answered.filter_map(|operation| operation.invoked_at()).map(|at| (at, 0));
-        let answered = self.slices(WIDE_SLICES, answered);
-        let seconds = (self.axis.to - self.axis.from) / 1e9 / WIDE_SLICES as f64;
-        let rate = |slices: &[Vec<u64>]| slices.iter().map(|slice| Some(slice.len() as f64 / seconds)).collect();
-        self.linear("answers/s", vec![("load", rate(&asked)), ("median", rate(&answered))]);
-        if of("attempt").next().is_some() {
-            let again = of("attempt").filter(|line| line.number("number") > Some(1)).map(|line| (line.time, 0));
-            let again = self.slices(WIDE_SLICES, again);
-            let each = |(asked, again): (&Vec<u64>, &Vec<u64>)| {
-                (!asked.is_empty()).then(|| 1.0 + again.len() as f64 / asked.len() as f64)
-            };
-            self.linear("attempts", vec![("median", asked.iter().zip(&again).map(each).collect())]);
+        let answered = self.counts(answered.filter_map(|operation| operation.invoked_at()));
+        self.linear("answers/s", vec![("load", self.rates(&asked)), ("median", self.rates(&answered))]);
+
+        if events(trace, "attempt").next().is_some() {
+            self.attempts(&asked, trace);
         }
-        if of("work-began").next().is_some() {
-            let waits = of("work-began").filter_map(|line| Some((line.time, line.number("waited")?)));
-            let waits = self.slices(WIDE_SLICES, waits);
-            let at = |share| waits.iter().map(|slice| quantile(slice, share).map(|wait| wait as f64 / 1e6)).collect();
-            self.linear("queue, ms", vec![("median", at(0.5)), ("slow", at(0.99))]);
+        if events(trace, "work-began").next().is_some() {
+            self.waiting_times(trace);
         }
+    }
+
+    /// `asked` is the number of requests in each slice.
+    fn attempts(&mut self, asked: &[usize], trace: &[TraceLine]) {
+        let retries = events(trace, "attempt").filter(|line| line.number("number") > Some(1));
+        let retries = self.counts(retries.map(|line| line.time));
+
+        let attempts =
+            asked.iter().zip(retries).map(|(&asked, retries)| (asked > 0).then(|| 1.0 + retries as f64 / asked as f64));
+        self.linear("attempts", vec![("median", attempts.collect())]);
+    }
+
+    fn waiting_times(&mut self, trace: &[TraceLine]) {
+        let waits = events(trace, "work-began").filter_map(|line| Some((line.time, line.number("waited")?)));
+        let waits = self.slices(WIDE_SLICES, waits);
+
+        let curve = |share| waits.iter().map(|slice| quantile(slice, share).map(|wait| wait as f64 / 1e6)).collect();
+        self.linear("queue, ms", vec![("median", curve(0.5)), ("slow", curve(0.99))]);
+    }
+
+    /// Counts the times that fall into each of the wide slices.
+    fn counts(&self, times: impl Iterator<Item = u64>) -> Vec<usize> {
+        self.slices(WIDE_SLICES, times.map(|at| (at, 0))).iter().map(Vec::len).collect()
+    }
+
+    fn rates(&self, counts: &[usize]) -> Values {
+        let slice_seconds = (self.axis.to - self.axis.from) / 1e9 / WIDE_SLICES as f64;
+        counts.iter().map(|count| Some(*count as f64 / slice_seconds)).collect()
     }
 
     /// Plots a dot for each total, and a line at the expected one.
     pub(super) fn totals(&mut self, totals: &[(u64, i64)], expected: i64) {
-        let all = || totals.iter().map(|(_, total)| *total);
-        let (least, most) = (all().fold(expected, i64::min), all().fold(expected, i64::max));
+        let least = totals.iter().map(|(_, total)| *total).fold(expected, i64::min);
+        let most = totals.iter().map(|(_, total)| *total).fold(expected, i64::max);
         let top = self.y + 10.0;
-        let below =
-            |total: i64| if least == most { 0.5 } else { most.abs_diff(total) as f64 / most.abs_diff(least) as f64 };
-        let y = |total: i64| top + below(total) * TOTALS;
+        let y = |total: i64| top + share_below(total, least, most) * TOTALS;
+
         // A label too close to that of the expected total would cover it.
         let labelled = [most, least].into_iter().filter(|total| (y(*total) - y(expected)).abs() >= 12.0);
         let levels = labelled.chain([expected]).map(|total| Label { y: px(y(total)), text: total.to_string() });
         self.picture.levels.extend(levels);
-        self.picture
-            .curves
-            .push(Curve { class: "load", path: format!("M{} {}H{}", px(LEFT), px(y(expected)), px(RIGHT)) });
+
+        let expected_line = format!("M{} {}H{}", px(LEFT), px(y(expected)), px(RIGHT));
+        self.picture.curves.push(Curve { class: "load", path: expected_line });
+
         for (class, is_right) in [("total", true), ("total wrong", false)] {
             let shown = totals.iter().filter(|(_, total)| (*total == expected) == is_right);
-            // One dot for each pixel keeps the page of a long history small.
-            let dots: BTreeSet<(i64, i64)> =
-                shown.map(|&(at, total)| (self.axis.x(at).round() as i64, y(total).round() as i64)).collect();
-            self.picture.curves.push(Curve { class, path: dots.iter().map(|(x, y)| format!("M{x} {y}h0")).collect() });
+            let path = dots(shown.map(|&(at, total)| (self.axis.x(at), y(total))));
+            self.picture.curves.push(Curve { class, path });
         }
         self.y = top + TOTALS + 10.0;
     }
@@ -133,6 +147,21 @@ impl Canvas {
         }
         self.y = top + LINEAR + 10.0;
     }
+}
+
+fn events<'a>(trace: &'a [TraceLine], name: &str) -> impl Iterator<Item = &'a TraceLine> {
+    trace.iter().filter(move |line| line.event == name)
+}
+
+/// Returns 0 for the greatest total, and 1 for the least. If they are equal, the total stands in the middle.
+fn share_below(total: i64, least: i64, most: i64) -> f64 {
+    if least == most { 0.5 } else { most.abs_diff(total) as f64 / most.abs_diff(least) as f64 }
+}
+
+/// Returns a path with one dot for each pixel that has points. That keeps the page of a long history small.
+fn dots(points: impl Iterator<Item = (f64, f64)>) -> String {
+    let pixels: BTreeSet<(i64, i64)> = points.map(|(x, y)| (x.round() as i64, y.round() as i64)).collect();
+    pixels.iter().map(|(x, y)| format!("M{x} {y}h0")).collect()
 }
 
 /// Returns a path through the heights of equal parts of the plot. Parts without a height interrupt it.

@@ -49,48 +49,74 @@ pub(crate) fn lost_message(scene: &Scene<'_>, items: &[Item<'_>], node: Option<&
 /// The last two equal queries that got the same answer on different connections, and the other statement that followed
 /// each. The second query comes before the first connection goes on from there, as with a commit, which is the last item.
 pub(crate) fn race(items: &[Item<'_>]) -> Vec<usize> {
-    let mut statements = Vec::from_iter((0..items.len()).filter_map(|item| Some((item, statement(&items[item])?))));
+    let mut statements = Vec::from_iter((0..items.len()).filter_map(|position| statement(items, position)));
     statements.drain(..statements.len().saturating_sub(LOOK_BACK));
 
-    for (nth, &(other, asked_again)) in statements.iter().enumerate().rev() {
-        for &(one, asked) in statements[..nth].iter().rev() {
-            let answers = [one, other].map(|item| items[item].answer.map(|answer| &answer.label));
-            if asked.label != asked_again.label || answers[0].is_none() || answers[0] != answers[1] {
-                continue;
-            }
-
-            let [sequel, other_sequel] = [(one, asked), (other, asked_again)].map(|query| sequel(&statements, query));
-            let acts = |act: &Message| act.label.kind != asked.label.kind && !act.label.detail.is_empty();
-            if let ([(act, first), later @ ..], [(other_act, second), ..]) = (&sequel[..], &other_sequel[..])
-                && acts(first)
-                && acts(second)
-                && later.first().is_none_or(|(next, _)| *next > other)
-            {
-                return [one, other, *act, *other_act]
-                    .into_iter()
-                    .chain(later.first().map(|(next, _)| *next))
-                    .collect();
-            }
+    for (nth, second) in statements.iter().enumerate().rev() {
+        let mut equal_queries = statements[..nth].iter().rev().filter(|first| first.has_same_exchange(second));
+        if let Some(race) = equal_queries.find_map(|first| race_between(&statements, first, second)) {
+            return race;
         }
     }
     Vec::new()
 }
 
-/// A request to a database or a cache, with the position of its item.
-type Statement<'a> = (usize, &'a Message);
+/// The items of the race that two equal queries begin, if they do.
+fn race_between(statements: &[Statement<'_>], first: &Statement<'_>, second: &Statement<'_>) -> Option<Vec<usize>> {
+    let mut after_first = first.followers(statements);
+    let first_action = after_first.next()?;
+    let second_action = second.followers(statements).next()?;
+    if !first_action.acts_on(first) || !second_action.acts_on(second) {
+        return None;
+    }
 
-fn statement<'a>(item: &Item<'a>) -> Option<&'a Message> {
-    let Source::Message(message) = item.source else { return None };
-    let is_request = message.session.is_some_and(|step| step.part == Part::Request);
-    (is_request && !message.is_overhead).then_some(message)
+    // This also rejects two queries on one connection: the second one follows the action, so it is the commit or later.
+    let commit = after_first.next().map(|commit| commit.position);
+    if commit.is_some_and(|commit| commit <= second.position) {
+        return None;
+    }
+
+    let mut race = vec![first.position, second.position, first_action.position, second_action.position];
+    race.extend(commit);
+    Some(race)
 }
 
-/// The next two statements on the connection of a query.
-fn sequel<'a>(statements: &[Statement<'a>], (item, query): Statement<'a>) -> Vec<Statement<'a>> {
-    let connection = |message: &'a Message| (&message.to, message.session.map(|step| step.connection));
-    let later =
-        statements.iter().filter(|(position, later)| *position > item && connection(later) == connection(query));
-    later.take(2).copied().collect()
+/// A request to a database or a cache.
+struct Statement<'a> {
+    /// The position of its item.
+    position: usize,
+    request: &'a Message,
+    answer: Option<&'a Message>,
+}
+
+fn statement<'a>(items: &[Item<'a>], position: usize) -> Option<Statement<'a>> {
+    let Item { source: Source::Message(request), answer, .. } = items[position] else { return None };
+    let is_request = request.session.is_some_and(|step| step.part == Part::Request);
+    (is_request && !request.is_overhead).then_some(Statement { position, request, answer })
+}
+
+impl Statement<'_> {
+    /// True if both were answered, and neither the requests nor the answers differ.
+    fn has_same_exchange(&self, other: &Statement<'_>) -> bool {
+        self.request.label == other.request.label
+            && self.answer.zip(other.answer).is_some_and(|(own, other)| own.label == other.label)
+    }
+
+    /// The later statements on the same connection.
+    fn followers<'s>(&self, all: &'s [Statement<'s>]) -> impl Iterator<Item = &'s Statement<'s>> {
+        all.iter().filter(move |other| other.position > self.position && self.shares_connection(other))
+    }
+
+    fn shares_connection(&self, other: &Statement<'_>) -> bool {
+        let [own_connection, other_connection] =
+            [self.request, other.request].map(|request| request.session.map(|step| step.connection));
+        self.request.to == other.request.to && own_connection == other_connection
+    }
+
+    /// True for a statement that has arguments, and is of another kind than the query before it.
+    fn acts_on(&self, query: &Statement<'_>) -> bool {
+        self.request.label.kind != query.request.label.kind && !self.request.label.detail.is_empty()
+    }
 }
 
 /// The last request of a client to a node that one of the chosen faults has struck before it answered.
@@ -140,33 +166,45 @@ pub(crate) fn log_line<'a>(item: &Item<'a>) -> Option<&'a TraceLine> {
 /// The lines that a run seldom has, and that no program printed at its first start. Of the lines that a node printed
 /// at once, such as a traceback, one stands for all.
 pub(crate) fn rare_logs(scene: &Scene<'_>, items: &[Item<'_>]) -> Vec<usize> {
-    let mut counts: HashMap<String, usize> = HashMap::new();
-    for line in scene.trace.iter().chain(&scene.traffic.logs).filter(|line| line.event == "log") {
-        *counts.entry(gist(line)).or_default() += if scene.is_of_start(line) { RARE + 1 } else { 1 };
-    }
-
+    let counts = count_gists(scene);
     let is_rare = |item: &usize| log_line(&items[*item]).is_some_and(|line| counts[&gist(line)] <= RARE);
     let mut rare = Vec::from_iter((0..items.len()).rev().filter(is_rare));
-    let stands_out = |item: &usize| items[*item].values.is_any() || log_line(&items[*item]).is_some_and(is_alarming);
-    // In a reduced run, the first error is the nearest to its cause. In a long one, it may have another.
-    let age = |item: &usize| if scene.record.is_reduced() { items[*item].at } else { 0 };
-    rare.sort_by_key(|item| (!stands_out(item), age(item)));
+
+    rare.sort_by_key(|position| {
+        let item = &items[*position];
+        // In a reduced run, the first error is the nearest to its cause. In a long one, it may have another.
+        let time = if scene.record.is_reduced() { item.at } else { 0 };
+        (!stands_out(item), time)
+    });
 
     let mut distinct: Vec<usize> = Vec::new();
     for position in rare {
-        let item = &items[position];
-        let is_alike = |known: &Item<'_>| {
-            known.node() == item.node()
-                && (known.at == item.at || known.line().map(message) == item.line().map(message))
-        };
-        if distinct.len() <= FEW_RARE_LINES && !distinct.iter().any(|known| is_alike(&items[*known])) {
+        if !distinct.iter().any(|known| are_alike(&items[*known], &items[position])) {
             distinct.push(position);
         }
-    }
-    if distinct.len() > FEW_RARE_LINES {
-        distinct.retain(stands_out);
+        if distinct.len() > FEW_RARE_LINES {
+            distinct.retain(|position| stands_out(&items[*position]));
+            break;
+        }
     }
     distinct
+}
+
+/// A line of a program's first start counts so often that it is never rare.
+fn count_gists(scene: &Scene<'_>) -> HashMap<String, usize> {
+    let mut counts = HashMap::new();
+    for line in scene.trace.iter().chain(&scene.traffic.logs).filter(|line| line.event == "log") {
+        *counts.entry(gist(line)).or_default() += if scene.is_of_start(line) { RARE + 1 } else { 1 };
+    }
+    counts
+}
+
+fn stands_out(item: &Item<'_>) -> bool {
+    item.values.is_any() || log_line(item).is_some_and(is_alarming)
+}
+
+fn are_alike(one: &Item<'_>, other: &Item<'_>) -> bool {
+    one.node() == other.node() && (one.at == other.at || one.line().map(message) == other.line().map(message))
 }
 
 fn message(line: &TraceLine) -> &str {
