@@ -38,6 +38,7 @@ const STAMP: &str = "logged_at";
 pub(crate) const OUTER: &str = "outer.";
 /// The same if the first list was taken for the only one, so that its records lack such fields.
 pub(crate) const OF_LATER_LISTS: &str = "later.";
+/// Only this many fields beside a list are kept, since each of the list's records gets a copy of them.
 const MAX_OUTER: usize = 16;
 
 /// The ways to get JSON from a line, in the order in which they are tried.

@@ -40,6 +40,7 @@ const OPERATIONS: usize = 12;
 
 /// The number of other latencies under which the failing plan is counted.
 const COUNTED_TIMINGS: u64 = 10;
+/// A large plan or a long run is counted under only this many other latencies.
 const TIMINGS_OF_A_LARGE_PLAN: u64 = 3;
 /// A change is tried under enough timings for the unchanged plan to fail this often on average.
 const EXPECTED_FAILURES: usize = 4;

@@ -23,6 +23,7 @@ use crate::simulation::trace::usage::Usage;
 /// failures need no more than three nodes (Yuan et al., OSDI 2014).
 const NODES: [u32; 10] = [3, 3, 3, 3, 3, 3, 5, 5, 5, 4];
 
+/// Runs of `Turn::Rounds` and `Turn::Messages` are this short, because later faults and writes repair damage.
 const SHORT_STOPS_MS: [u64; 3] = [2_000, 3_000, 4_500];
 
 /// With the pauses that are added to it, a grace period must not count as a fault that never ends.

@@ -10,7 +10,9 @@ use super::view::{View, columns, fitted};
 use super::{Diagram, Kind, Listing, Moment, Outline, Row};
 use crate::text::{seconds, visible};
 
+/// The number of rows of a story that the terminal shows with `--verbose`.
 const LINES: usize = 12;
+/// The most rows in the terminal for a run of simulated programs that is short enough to be shown whole.
 const MAX_ESSENTIAL: usize = 48;
 const MAIN_STEPS: usize = 3;
 const WIDTH: usize = 78;

@@ -13,6 +13,7 @@ use crate::record::trace::TraceLine;
 use crate::record::traffic::Message;
 use crate::text;
 
+/// The story follows at most this many values of the proof through messages and files.
 const MAX_VALUES: usize = 4;
 /// A value that more operations pass, such as the amount for a counter, does not tell them apart.
 const MAX_WRITERS: usize = 3;

@@ -9,7 +9,9 @@ use super::outline::rare_logs;
 use super::scene::Scene;
 use crate::record::traffic::{CHOICES, READ_FILE, TEST_ENDED, TEST_STARTED};
 
+/// A run of simulated programs with at most this many planned operations gets a story of the whole run.
 pub(crate) const FEW_OPERATIONS: usize = 16;
+/// The limit of that story. Of requests or changes that do not fit, those nearest to a fault, switch or proof stay.
 const MAX_ITEMS: usize = 80;
 /// The items that stay of a class that does not fit.
 const FEW_ITEMS: usize = 10;

@@ -76,6 +76,7 @@ impl Search<'_> {
     /// Replaces the rates of faults by the messages that they have hit, if the failure needs only a few of these.
     pub(crate) fn list_hits(&mut self) {
         const MAX_TRIED: usize = 100;
+        // At most this many named messages replace the faults' random shares, so that the plan depends less on luck.
         const FEW: usize = 4;
 
         let Ok(run) = capture::record(self.pairing, self.best.plan.clone(), Depth::Messages) else { return };

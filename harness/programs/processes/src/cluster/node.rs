@@ -37,6 +37,7 @@ use steps::Steps;
 /// The number of lines of a node's output that the trace keeps.
 const MAX_LINES: usize = 20_000;
 const PROBE_LIMIT: Duration = Duration::from_secs(10);
+/// The least time between two runs of a node's `leader` command. It is also the limit of `probe_interval`.
 const LEADER_INTERVAL: Duration = Duration::from_millis(300);
 
 pub(crate) struct Node {

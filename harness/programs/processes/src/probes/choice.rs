@@ -13,6 +13,7 @@ use super::script::{Act, Side, Step};
 use super::statements::{Effect, Statement, is_reading, pattern};
 use super::suite::{Exchange, Suite, is_variable};
 
+/// At most this many of the suite's reads are chosen to show the state after a write.
 const MAX_READS: usize = 8;
 const MAX_READS_OF_ROUTE: usize = 3;
 /// The number of holds, and of cuts, within one write.

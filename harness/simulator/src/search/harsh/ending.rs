@@ -7,6 +7,7 @@ use shakedown_system::Recovery;
 use super::Generator;
 use crate::plan::{LASTING_MS, Plan};
 
+/// The default limit of the idle time before the late reads, which show what timers do long after the faults.
 const LATEST_ROUND: Duration = Duration::from_secs(300);
 /// The turns of idle processes that the shortest wait for a late round may cost.
 const IDLE_TURNS: u64 = 500;

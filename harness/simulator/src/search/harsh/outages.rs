@@ -37,8 +37,10 @@ const BURST: usize = 8;
 const SPARSE: usize = 6;
 const OPERATIONS: usize = BURST + SPARSE;
 
+/// The range from which an outage's duration is drawn, on a logarithmic scale.
 const SHORTEST_MS: f64 = 6_000.0;
 const LONGEST_MS: f64 = 120_000.0;
+/// The limit for one run. Outages lengthen the run beyond its planned time.
 const MAX_OUTAGES: usize = 12;
 /// Longer than the usual lifetimes of tokens, leases and entries of caches.
 pub(crate) const VERY_LONG_MS: u64 = 600_000;

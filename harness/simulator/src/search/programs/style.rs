@@ -12,6 +12,7 @@ use crate::faults::{Kind, Tag};
 use crate::search::pick;
 use crate::simulation::chance::Seed;
 
+/// The least number of clients under a dense load (`Theme::Crowd`), unless the user has chosen a number.
 const CROWD: u32 = 8;
 /// Large values take several writes, fill logs and pages, and so bring compactions about. In the first round of the
 /// themes, the stops get values that they can tear, and the sparse run the largest. Each further round shifts the sizes by one.

@@ -14,6 +14,7 @@ use crate::plan::{Cue, MessageRelease, Onset};
 use crate::search::swarm::{self, pick, spread};
 use crate::simulation::network::boundaries::Boundary;
 
+/// A late message waits at most this long for its event. That spans the restarts and elections that follow.
 const LONGEST_WAIT_MS: u64 = 1_500;
 /// The time before a change from which messages are held.
 const LONGEST_WINDOW_MS: u64 = 80;

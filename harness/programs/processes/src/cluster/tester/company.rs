@@ -13,6 +13,7 @@ use crate::definition::test_commands::When;
 
 /// The time after which the next companion joins.
 const LONELY: Duration = Duration::from_secs(1);
+/// The extra starts that may join a waiting command. Their exit statuses don't count.
 const MAX_COMPANIONS: usize = 4;
 
 impl Test {

@@ -49,6 +49,8 @@ impl Throughput {
         let expected = (planned as f64 * self.calm_share) as u64;
         let count = format!("only {ran} of {planned} planned operations ran");
 
+        // A run that did less than a tenth of its expected operations has tested too little to pass. Under an overload,
+        // it needs a quarter of them, and a tenth of the planned ones.
         match overload {
             Some(overload) if 4 * ran < expected || 10 * ran < planned => {
                 Some(format!("{overload}, and {count}. Use fewer --jobs, or a quieter machine"))

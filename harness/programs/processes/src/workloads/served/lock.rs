@@ -22,6 +22,7 @@ use crate::protocol::session::{Served, Session};
 pub(crate) const EXCLUSIVE: Rule =
     Rule { name: "exclusive", summary: "no two clients work under the lock at once, however long one is paused" };
 
+/// The time for which a client holds the lock before it releases it, unless the client is paused.
 const WORK: Duration = Duration::from_millis(20);
 /// A lock without a lease stays taken until a release gets through.
 const RELEASES: usize = 100;

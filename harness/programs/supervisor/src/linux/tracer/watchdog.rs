@@ -41,6 +41,7 @@ const MAX_FRUITLESS_STOPS: u32 = 100_000;
 /// A thread that has others beside it is first interrupted after this CPU time. Go's sweeper spins while one is preempted.
 const EARLY_INTERRUPT: Nanos = 8 * MILLISECOND;
 const FIRST_INTERRUPT_CENTIS: u64 = 15;
+/// A thread that computes for this many CPU seconds without a system call ends the run as undecided.
 const LONGEST_SPIN_SECONDS: u64 = 20;
 /// A thread that waits for a CPU or a disk does not count as sleeping, so load can't reach this limit.
 const LONGEST_SLEEP_TICKS: u32 = 100;
