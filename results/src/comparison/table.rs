@@ -264,7 +264,8 @@ impl<'a> Layout<'a> {
     }
 
     fn accepts(&self, block: &Block<'_>, topic: Topic<'_>, group: &GroupLines) -> bool {
-        (topic == NO_TOPIC || topic == block.topic) && self.fits(block.topic, &block.groups, std::slice::from_ref(group))
+        (topic == NO_TOPIC || topic == block.topic)
+            && self.fits(block.topic, &block.groups, std::slice::from_ref(group))
     }
 
     fn fits(&self, topic: Topic<'_>, groups: &[GroupLines], added: &[GroupLines]) -> bool {

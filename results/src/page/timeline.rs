@@ -331,8 +331,9 @@ fn nodes(analysis: &Analysis<'_>, unit: u64) -> Vec<NodeBands> {
 }
 
 fn node_bands(name: &str, bands: &[Band<'_>], trace: &[TraceLine], unit: u64) -> NodeBands {
-    let bands =
-        bands.iter().map(|band| (band.from / unit, band.to / unit, band.state.class(), band.word(), band.epoch_words()));
+    let bands = bands
+        .iter()
+        .map(|band| (band.from / unit, band.to / unit, band.state.class(), band.word(), band.epoch_words()));
 
     let lines = trace.iter().filter(|line| line.event == "log" && line.node == name);
     let logs = lines.filter_map(|line| Some((line.time / unit, shortened(line.text("message")?, LONGEST_VALUE))));

@@ -37,7 +37,11 @@ fn losses(modes: &[&MeasuredMode]) -> String {
     }
 
     let noticed = grouped(noticing.iter().map(|mode| noticed_losses(mode)).sum());
-    format!("{} shows {noticed} of its lost writes as conflicts; {} lose them silently", names(&noticing), names(&silent))
+    format!(
+        "{} shows {noticed} of its lost writes as conflicts; {} lose them silently",
+        names(&noticing),
+        names(&silent)
+    )
 }
 
 fn noticed_losses(mode: &MeasuredMode) -> u64 {

@@ -296,7 +296,13 @@ fn served_in_partition(
     columns
 }
 
-fn served_on_sides(report: &Report<'_>, mode: &MeasuredMode, partition: &Situation, sides: &[&Group], kind: Kind) -> Entry {
+fn served_on_sides(
+    report: &Report<'_>,
+    mode: &MeasuredMode,
+    partition: &Situation,
+    sides: &[&Group],
+    kind: Kind,
+) -> Entry {
     let readings = sides.iter().map(|side| {
         let label = visible(&report.group_label(partition, side));
         share(mode.service(partition, side, kind).availability).labelled(&label)
