@@ -1,4 +1,4 @@
-//! Durations on the command line: `6s`, `1500ms`, `8h`.
+//! Durations on the command line: `6s`, `1500ms`, `1m30s`, `8h`.
 
 use std::time::Duration;
 
@@ -32,9 +32,25 @@ pub(crate) fn milliseconds(text: &str, most: f64) -> Option<u64> {
     (1.0..=most).contains(&time).then_some(time as u64)
 }
 
-/// Parses a duration with its unit, with the fractions of a millisecond.
+/// Parses a duration with its unit, with the fractions of a millisecond. Several parts add up, as in `1m30s`.
+///
+/// `humantime` would refuse `.5s`, `0.0001h` and the Greek letter in `μs`.
 pub(crate) fn exact_milliseconds(text: &str) -> Option<f64> {
-    let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
+    let mut parts = Vec::new();
+    let mut rest = text;
+    loop {
+        let (number, tail) = rest.split_at(rest.find(char::is_alphabetic)?);
+        let (unit, next) = tail.split_at(tail.find(char::is_numeric).unwrap_or(tail.len()));
+        parts.push(in_milliseconds(number, unit)?);
+
+        if next.is_empty() {
+            return Some(parts.into_iter().sum());
+        }
+        rest = next;
+    }
+}
+
+fn in_milliseconds(number: &str, unit: &str) -> Option<f64> {
     let factor = match unit {
         "us" | "µs" | "μs" => 0.001,
         "ms" => 1.0,
@@ -45,4 +61,25 @@ pub(crate) fn exact_milliseconds(text: &str) -> Option<f64> {
     };
     let time = number.parse::<f64>().ok()? * factor;
     (time >= 0.0).then_some(time)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_parts_of_a_duration_add_up() {
+        assert_eq!(simulated_time("1m30s").ok(), Some(90_000));
+        assert_eq!(wall_time("1h2m3.5s").ok(), Some(3_723_500));
+        assert!(simulated_time("1h1s").is_err(), "the limit applies to the sum");
+    }
+
+    #[test]
+    fn each_part_needs_a_number_and_a_unit() {
+        assert_eq!(exact_milliseconds(".5s"), Some(500.0));
+        assert_eq!(exact_milliseconds("500μs"), Some(0.5));
+        for text in ["", "6", "s", "1m30", "1ms s", "1m 30s", "1m-30s", "-1m90s", "1e3s"] {
+            assert_eq!(exact_milliseconds(text), None, "{text:?}");
+        }
+    }
 }
