@@ -5,6 +5,7 @@ use serde_json::json;
 use shakedown_simulator::simulation::chance::Seed;
 use tar::{Builder, EntryType, Header};
 use tempfile::TempDir;
+use walkdir::WalkDir;
 
 use super::*;
 
@@ -98,15 +99,9 @@ impl Folder {
 
 /// All paths below a folder that are no directories.
 fn files(root: &Path) -> Vec<String> {
-    let mut all = Vec::new();
-    for entry in fs::read_dir(root).unwrap().flatten() {
-        let name = entry.file_name().into_string().unwrap();
-        if entry.file_type().unwrap().is_dir() {
-            all.extend(files(&entry.path()).iter().map(|inner| format!("{name}/{inner}")));
-        } else {
-            all.push(name);
-        }
-    }
+    let entries = WalkDir::new(root).min_depth(1).into_iter().map(Result::unwrap);
+    let files = entries.filter(|entry| !entry.file_type().is_dir());
+    let mut all = Vec::from_iter(files.map(|file| file.path().strip_prefix(root).unwrap().display().to_string()));
     all.sort();
     all
 }

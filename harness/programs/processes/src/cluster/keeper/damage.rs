@@ -1,6 +1,6 @@
 //! Flips bits in a file of a stopped node, or cuts off its end.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
@@ -9,15 +9,14 @@ use std::time::SystemTime;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use shakedown_simulator::simulation::chance::Seed;
+use walkdir::WalkDir;
 
 use super::protocol::Damage;
 
 /// Returns a description of what was changed.
 pub(crate) fn apply(directory: &Path, Damage { bits, seed, since }: Damage) -> io::Result<String> {
     let chance = &mut Seed(seed).stream("damage");
-    let mut files = Vec::new();
-    collect(directory, since, &mut files)?;
-    files.sort();
+    let files = written_files(directory, since)?;
 
     let chosen = files.choose_weighted(chance, |(_, length)| *length);
     let (path, length) = chosen.map_err(|_| io::Error::other("the server has written no file in its directory"))?;
@@ -42,18 +41,20 @@ pub(crate) fn apply(directory: &Path, Damage { bits, seed, since }: Damage) -> i
     Ok(format!("flipped in {name}: {}", flipped.join(", ")))
 }
 
-/// Adds the files with their used lengths. Links of either kind are left out, since they may lead to the user's files.
-fn collect(directory: &Path, since: SystemTime, files: &mut Vec<(PathBuf, u64)>) -> io::Result<()> {
-    for entry in fs::read_dir(directory)? {
-        let entry = entry?;
-        let metadata = entry.metadata()?;
-        if metadata.is_dir() {
-            collect(&entry.path(), since, files)?;
-        } else if metadata.is_file() && metadata.nlink() == 1 && metadata.modified()? > since {
-            files.push((entry.path(), used_length(&File::open(entry.path())?, metadata.len())?));
+/// The files with their used lengths, in a fixed order. Links of either kind are left out, since they may lead to the
+/// user's files.
+fn written_files(directory: &Path, since: SystemTime) -> io::Result<Vec<(PathBuf, u64)>> {
+    let mut files = Vec::new();
+    for entry in WalkDir::new(directory).sort_by_file_name() {
+        // The message of walkdir would name the temporary directory, which differs from run to run.
+        let path = entry.map_err(|error| error.into_io_error().expect("only followed links can loop"))?.into_path();
+        let metadata = path.symlink_metadata()?;
+        if metadata.is_file() && metadata.nlink() == 1 && metadata.modified()? > since {
+            let length = used_length(&File::open(&path)?, metadata.len())?;
+            files.push((path, length));
         }
     }
-    Ok(())
+    Ok(files)
 }
 
 /// The length without the zeros at the end. Logs are often allocated in advance.
@@ -74,6 +75,8 @@ fn used_length(file: &File, mut length: u64) -> io::Result<u64> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use shakedown_simulator::stand_ins::installed::Scratch;
 
     use super::*;

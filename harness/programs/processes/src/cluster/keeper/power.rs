@@ -13,6 +13,7 @@ use std::process::Command;
 use std::time::{Duration, Instant, SystemTime};
 
 use rustix::process::Signal;
+use walkdir::WalkDir;
 
 use super::protocol::PowerCut;
 use super::{Keeper, empty};
@@ -79,10 +80,8 @@ impl Keeper {
 
 /// True if a file below the directory has changed since this time.
 fn has_changed(directory: &Path, since: SystemTime) -> bool {
-    directory.read_dir().into_iter().flatten().flatten().any(|entry| match entry.metadata() {
-        Ok(inner) if inner.is_dir() => has_changed(&entry.path(), since),
-        other => other.and_then(|file| file.modified()).is_ok_and(|at| at > since),
-    })
+    let statuses = WalkDir::new(directory).min_depth(1).into_iter().flatten().flat_map(|entry| entry.metadata());
+    statuses.filter(|status| !status.is_dir()).any(|file| file.modified().is_ok_and(|at| at > since))
 }
 
 /// `cp` keeps holes, hard links, modes and times.
