@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use litemap::LiteMap;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+use quick_xml::escape::partial_escape;
 use serde_json::{Value as Json, json};
 use shakedown_checkers::sorting::SharedSort;
 
@@ -145,7 +146,7 @@ impl<'a> Reports<'a> {
         }
         let reduced = causes.iter().filter(|failure| failure.reduction.is_some()).count();
         for (nth, failure) in causes.iter().take(BLOCKS.max(reduced)).enumerate() {
-            let (summary, block) = (in_html(&failure.line()), self.description(failure));
+            let (summary, block) = (partial_escape(visible(&failure.line())), self.description(failure));
             let open = if nth == 0 { " open" } else { "" };
             let _ = write!(text, "\n<details{open}><summary>{summary}</summary>\n\n{}\n</details>\n", fenced(&block));
         }
@@ -335,10 +336,6 @@ pub fn in_markdown(text: &str) -> String {
     escaped
 }
 
-fn in_html(text: &str) -> String {
-    visible(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
-}
-
 fn escaped(text: &str) -> String {
     text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A").replace("##[", "##\\[")
 }
@@ -365,7 +362,6 @@ mod tests {
     #[test]
     fn names_stay_text_in_markdown_and_uris() {
         assert_eq!(in_markdown("a|b `c` <d>\n"), "a\\|b \\`c\\` \\<d\\>\u{240a}");
-        assert_eq!(in_html("a<b>&"), "a&lt;b&gt;&amp;");
         assert_eq!(in_uri("suites/my suite#1 é.toml"), "suites/my%20suite%231%20%C3%A9.toml");
     }
 }

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
+use quick_xml::escape::partial_escape;
+
 use super::network::{Envelope, Peer};
 use crate::output::shortened;
 
@@ -42,8 +44,9 @@ pub(crate) fn svg(journal: &[Envelope], nodes: &[String]) -> String {
         _ = writeln!(svg, r#"<path d="M{from} {top}L{end} {bottom}" stroke="{colour}" marker-end="url(#head)"/>"#);
 
         let body = shortened(&message.body);
-        let label = escaped(&body[..body.floor_char_boundary(LABEL)]);
-        _ = writeln!(svg, r#"<text x="{}" y="{}">{label}<title>{}</title></text>"#, from + 4, top - 3, escaped(&body));
+        let label = partial_escape(&body[..body.floor_char_boundary(LABEL)]);
+        let tooltip = partial_escape(&body);
+        _ = writeln!(svg, r#"<text x="{}" y="{}">{label}<title>{tooltip}</title></text>"#, from + 4, top - 3);
     }
     svg + "</svg>\n"
 }
@@ -62,8 +65,4 @@ fn moments_of(message: &Envelope) -> [MessageEnd; 2] {
 
 fn column(peers: &[Peer], peer: Peer) -> usize {
     COLUMN / 4 + COLUMN * peers.partition_point(|other| *other < peer)
-}
-
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
