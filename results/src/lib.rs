@@ -39,7 +39,7 @@ pub use explain::probing::lines as probe_lines;
 pub use explain::verdict::{ATOMIC_WRITES, DURABLE_WRITES, SERIAL_WRITES, TESTS_PASS};
 pub use kept_junit::kept_junit;
 pub use page::totals::EXPECTED_TOTAL;
-pub use record::percentile::percentile;
+pub use record::percentile::{jepsen_quantile, percentile};
 #[doc(no_inline)]
 pub use record::tally::Tally;
 #[doc(no_inline)]

@@ -4,6 +4,7 @@ use litemap::LiteMap;
 use shakedown_checkers::{History, Outcome};
 
 use crate::record::FaultRecord;
+use crate::record::percentile::rounded_quantile;
 use crate::text::{grouped, visible};
 
 /// The operations invoked while faults of one kind were active.
@@ -48,16 +49,10 @@ fn row(during: &str, history: &History, is_meant: impl Fn(u64) -> bool) -> PaceR
         latencies.extend(ended.map(|ended| ended.saturating_sub(at)));
     }
     latencies.sort_unstable();
-    let at = |share: f64| quantile(&latencies, share).map_or("–".to_owned(), milliseconds);
+    let at = |share: f64| rounded_quantile(&latencies, share).map_or("–".to_owned(), milliseconds);
     let served =
         (100 * latencies.len() as u64).checked_div(asked).map_or("–".to_owned(), |share| format!("{share} %"));
     PaceRow { during: visible(during), asked: grouped(asked), served, p50: at(0.5), p99: at(0.99) }
-}
-
-/// Returns a quantile of sorted values.
-pub(crate) fn quantile(sorted: &[u64], share: f64) -> Option<u64> {
-    let last = sorted.len().checked_sub(1)?;
-    sorted.get((last as f64 * share).round() as usize).copied()
 }
 
 /// Formats nanoseconds as milliseconds, with a precision that depends on the size.

@@ -6,6 +6,7 @@ use super::items::{Item, Place, Source};
 use super::scene::Scene;
 use super::values::Carried;
 use super::{Delivery, Kind};
+use crate::jepsen_quantile;
 
 /// Work is periodic if it recurs at least this often, and at most once in this many nanoseconds.
 const RECURRENCES: usize = 4;
@@ -77,10 +78,10 @@ fn work<'a>(item: &Item<'a>) -> Option<Work<'a>> {
 fn is_periodic(times: &[u64]) -> bool {
     let mut intervals = Vec::from_iter(times.windows(2).map(|pair| pair[1] - pair[0]));
     intervals.sort_unstable();
-    let Some(median) = intervals.get(intervals.len() / 2) else { return false };
+    let Some(median) = jepsen_quantile(&intervals, 0.5) else { return false };
 
-    let even = intervals.iter().filter(|interval| interval.abs_diff(*median) <= median / 10).count();
-    *median >= SHORTEST_PERIOD && even + 1 >= RECURRENCES && 2 * even >= intervals.len()
+    let even = intervals.iter().filter(|interval| interval.abs_diff(median) <= median / 10).count();
+    median >= SHORTEST_PERIOD && even + 1 >= RECURRENCES && 2 * even >= intervals.len()
 }
 
 impl Item<'_> {

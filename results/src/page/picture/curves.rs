@@ -7,7 +7,8 @@ use shakedown_checkers::{History, Outcome};
 
 use super::shapes::{Curve, Label, px};
 use super::{Canvas, LEFT, RIGHT};
-use crate::page::performance::{milliseconds, quantile};
+use crate::page::performance::milliseconds;
+use crate::record::percentile::rounded_quantile as quantile;
 use crate::record::trace::TraceLine;
 
 const LATENCY: f64 = 96.0;

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use shakedown_checkers::invariants::staleness::Distribution;
 use shakedown_checkers::{Claim, Rule};
 
 use crate::system::{Invariant, Observation, Violation};
@@ -104,20 +105,11 @@ impl Staleness {
         Ok(())
     }
 
-    /// A percentile over all reads, by the nearest rank. `samples` has a value for each stale read.
-    fn percentile(&self, samples: &[u64], percent: usize) -> u64 {
-        let reads = self.reads as usize;
-        let rank = (reads * percent).div_ceil(100).max(1);
-
-        // Reads that were not stale have no samples. They count as zeros before the others.
-        let zeros = reads - samples.len();
-        if rank <= zeros {
-            return 0;
-        }
-
-        let mut sorted = samples.to_vec();
-        sorted.sort_unstable();
-        sorted.get(rank - zeros - 1).copied().unwrap_or(0)
+    /// The distribution over all reads. `samples` has a value for each stale read, and the other reads count as zeros.
+    fn over_all_reads(&self, samples: &[u64]) -> Distribution {
+        let mut all = samples.to_vec();
+        all.resize(self.reads as usize, 0);
+        Distribution::new(all)
     }
 }
 
@@ -150,14 +142,16 @@ impl Invariant for Staleness {
             return Vec::new();
         }
 
+        let versions = self.over_all_reads(&self.versions);
+        let microseconds = self.over_all_reads(&self.microseconds);
         vec![
             ("reads-measured", self.reads),
             ("reads-behind", self.versions.len() as u64),
-            ("versions-behind-p99", self.percentile(&self.versions, 99)),
-            ("versions-behind-most", self.percentile(&self.versions, 100)),
-            ("behind-p90-ns", self.percentile(&self.microseconds, 90) * NANOS_PER_MICRO),
-            ("behind-p99-ns", self.percentile(&self.microseconds, 99) * NANOS_PER_MICRO),
-            ("behind-most-ns", self.percentile(&self.microseconds, 100) * NANOS_PER_MICRO),
+            ("versions-behind-p99", versions.percentile(99).unwrap_or(0)),
+            ("versions-behind-most", versions.greatest().unwrap_or(0)),
+            ("behind-p90-ns", microseconds.percentile(90).unwrap_or(0) * NANOS_PER_MICRO),
+            ("behind-p99-ns", microseconds.percentile(99).unwrap_or(0) * NANOS_PER_MICRO),
+            ("behind-most-ns", microseconds.greatest().unwrap_or(0) * NANOS_PER_MICRO),
         ]
     }
 

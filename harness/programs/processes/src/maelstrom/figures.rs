@@ -7,6 +7,7 @@ use serde_json::{Value as Json, json};
 use shakedown_checkers::invariants::set_full::{Element, Fate, elements};
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::{History, Operation, Outcome, Value};
+use shakedown_results::jepsen_quantile;
 use shakedown_simulator::run::runner::MILLISECOND;
 
 use crate::workloads::checks::{acceptable_sums, final_reads, missing_in};
@@ -87,11 +88,10 @@ fn sorted(elements: &[Element<'_>]) -> BTreeSet<i64> {
     elements.iter().filter_map(|one| number(one.element)).collect()
 }
 
-/// As in Jepsen, the quantile q of n values is the one at the position ⌊nq⌋.
 pub(crate) fn quantiles(mut values: Vec<u64>) -> Json {
     values.sort_unstable();
-    let at = |quantile: f64| values.get((values.len() as f64 * quantile) as usize).or(values.last()).copied();
-    [0.0, 0.5, 0.95, 0.99, 1.0].into_iter().map(|quantile: f64| (quantile.to_string(), at(quantile))).collect()
+    let shares: [f64; _] = [0.0, 0.5, 0.95, 0.99, 1.0];
+    shares.into_iter().map(|share| (share.to_string(), jepsen_quantile(&values, share))).collect()
 }
 
 /// Joins consecutive numbers to closed ranges.

@@ -3,6 +3,7 @@
 
 use shakedown_checkers::{Claim, History, Operation, Outcome, Rule};
 use shakedown_record::AnomalyRecord;
+use shakedown_record::percentile::jepsen_quantile;
 use shakedown_record::text::plural;
 
 use super::{Finding, MILLISECOND, Run, host_name};
@@ -144,7 +145,7 @@ fn hung_requests(history: &History) -> Vec<Operation<'_>> {
 fn median_duration(operations: &[Operation<'_>]) -> u64 {
     let mut durations: Vec<u64> = operations.iter().filter_map(duration).collect();
     durations.sort_unstable();
-    durations.get(durations.len() / 2).copied().unwrap_or(0)
+    jepsen_quantile(&durations, 0.5).unwrap_or(0)
 }
 
 fn is_answered(operation: &Operation<'_>) -> bool {
