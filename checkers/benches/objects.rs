@@ -12,7 +12,7 @@ use shakedown_checkers::{Budget, History, ModelName, linearizability};
 
 fn linearizable(model: ModelName, operations: u64, processes: u64, unknown: u64) -> History {
     let without: &[&str] = if model == ModelName::Set { &["remove", "contains"] } else { &[] };
-    let shape = Shape { operations, processes, unknown, distinct: true, without, ..Shape::from_level(model) };
+    let shape = Shape { operations, processes, unknown, distinct: true, without, ..Shape::new(model) };
     history(model, &long(shape, 1), false)
 }
 
@@ -53,7 +53,7 @@ fn checking(criterion: &mut Criterion) {
     for (name, model, operations) in
         [("q10k-c5-repeating", ModelName::FifoQueue, 10_000), ("string2k-c5-repeating", ModelName::StringKv, 2_000)]
     {
-        let shape = Shape { operations, processes: 5, unknown: 0, ..Shape::from_level(model) };
+        let shape = Shape { operations, processes: 5, unknown: 0, ..Shape::new(model) };
         let history = history(model, &long(shape, 1), false);
         group.bench_function(name, |bencher| {
             bencher.iter(|| {

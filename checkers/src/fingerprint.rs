@@ -149,7 +149,7 @@ mod tests {
     }
 
     /// Reads and writes of one register, one event per line: `process type f value`.
-    fn for_register(lines: &str) -> Fingerprint {
+    fn register_with(lines: &str) -> Fingerprint {
         let event = |line: &str| {
             let parts: Vec<&str> = line.split_whitespace().collect();
             format!(r#"{{"process":{},"type":"{}","f":"{}","value":{}}}"#, parts[0], parts[1], parts[2], parts[3])
@@ -164,7 +164,7 @@ mod tests {
 
     #[test]
     fn linearizability_decides_all_weaker_levels() {
-        let held = of_register("0 invoke write 1\n0 ok write 1\n1 invoke read null\n1 ok read 1");
+        let held = register_with("0 invoke write 1\n0 ok write 1\n1 invoke read null\n1 ok read 1");
         assert_eq!(names(&held.strongest()), ["linearizable"]);
         assert_eq!((held.just_above(), held.ruled_out(), held.decided.len()), (vec![], vec![], 1));
         assert!(held.holds(Level::Causal) && held.holds(Level::ReadCommitted));
@@ -172,7 +172,7 @@ mod tests {
 
     #[test]
     fn a_stale_read_is_still_sequential() {
-        let late = of_register("0 invoke write 1\n0 ok write 1\n1 invoke read null\n1 ok read null");
+        let late = register_with("0 invoke write 1\n0 ok write 1\n1 invoke read null\n1 ok read null");
         assert_eq!(names(&late.strongest()), ["sequential"]);
         let above: Vec<_> =
             late.just_above().into_iter().map(|(level, anomaly)| (level.name(), anomaly.name)).collect();
@@ -182,7 +182,7 @@ mod tests {
 
     #[test]
     fn a_lost_own_write_keeps_unrelated_session_guarantees() {
-        let lost = of_register("0 invoke write 1\n0 ok write 1\n0 invoke read null\n0 ok read null");
+        let lost = register_with("0 invoke write 1\n0 ok write 1\n0 invoke read null\n0 ok read null");
         assert_eq!(names(&lost.strongest()), ["monotonic-reads", "monotonic-writes", "writes-follow-reads"]);
         let above: Vec<_> = lost.just_above().into_iter().map(|(level, _)| level.name()).collect();
         assert_eq!(above, ["read-your-writes"]);

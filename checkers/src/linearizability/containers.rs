@@ -255,7 +255,7 @@ mod tests {
     }
 
     fn distinct(model: ModelName) -> Shape {
-        Shape { distinct: true, operations: 10, processes: 4, ..Shape::from_level(model) }
+        Shape { distinct: true, operations: 10, processes: 4, ..Shape::new(model) }
     }
 
     #[test]

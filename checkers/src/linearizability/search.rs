@@ -365,7 +365,7 @@ mod tests {
     fn counting_at_every_configuration_agrees_with_the_definition() {
         let histories = crate::effort::histories(20_000);
         for unknown in [0, 2, 6] {
-            let shape = Shape { unknown, operations: 10, processes: 4, ..Shape::from_level(ModelName::CasRegister) };
+            let shape = Shape { unknown, operations: 10, processes: 4, ..Shape::new(ModelName::CasRegister) };
             let mut counts = [0; 2];
             for seed in 0..histories / 2 {
                 let ops = generate(shape, seed);

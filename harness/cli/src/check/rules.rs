@@ -47,7 +47,7 @@ pub(super) fn judge_files(arguments: &CheckArguments, json: bool, rules: &impl R
     for file in &arguments.files {
         let status = judge.judge_and_print(file).unwrap_or_else(|CliError(trouble)| {
             if json {
-                print(json!({"schema": "shakedown/verdict/1", "file": file, "error": trouble}));
+                print(json!({"schema": "shakedown/verdict/1", "file": file.to_string_lossy(), "error": trouble}));
             }
             warn(format_args!("error: {trouble}"));
             Status::Bad

@@ -8,7 +8,7 @@ use shakedown_checkers::{History, Outcome};
 use super::shapes::{Curve, Label, px};
 use super::{Canvas, LEFT, RIGHT};
 use crate::page::performance::milliseconds;
-use crate::record::percentile::rounded_quantile as quantile;
+use crate::record::percentile::rounded_quantile;
 use crate::record::trace::TraceLine;
 
 const LATENCY: f64 = 96.0;
@@ -33,8 +33,8 @@ impl Canvas {
         });
         let slices = self.slices(SLICES, times);
         let (Some(least), Some(most)) = (
-            slices.iter().filter_map(|slice| quantile(slice, 0.5)).min(),
-            slices.iter().filter_map(|slice| quantile(slice, 0.99)).max(),
+            slices.iter().filter_map(|slice| rounded_quantile(slice, 0.5)).min(),
+            slices.iter().filter_map(|slice| rounded_quantile(slice, 0.99)).max(),
         ) else {
             return;
         };
@@ -50,7 +50,7 @@ impl Canvas {
         let middle = ((decades - 1.0) / 2.0).floor() + 0.5;
         self.picture.lanes.push(Label { y: px(top + middle / decades * LATENCY + 4.0), text: "latency".to_owned() });
         for (class, share) in [("median", 0.5), ("slow", 0.99)] {
-            let heights = slices.iter().map(|slice| quantile(slice, share).map(|latency| y(latency as f64)));
+            let heights = slices.iter().map(|slice| rounded_quantile(slice, share).map(|latency| y(latency as f64)));
             self.picture.curves.push(Curve { class, path: path(heights) });
         }
         self.y = top + LATENCY + 12.0;
@@ -86,7 +86,8 @@ impl Canvas {
         let waits = events(trace, "work-began").filter_map(|line| Some((line.time, line.number("waited")?)));
         let waits = self.slices(WIDE_SLICES, waits);
 
-        let curve = |share| waits.iter().map(|slice| quantile(slice, share).map(|wait| wait as f64 / 1e6)).collect();
+        let curve =
+            |share| waits.iter().map(|slice| rounded_quantile(slice, share).map(|wait| wait as f64 / 1e6)).collect();
         self.linear("queue, ms", vec![("median", curve(0.5)), ("slow", curve(0.99))]);
     }
 

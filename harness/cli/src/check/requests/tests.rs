@@ -28,7 +28,7 @@ fn output(options: &str, log: &str) -> String {
         let (request, reader) = (Request::new(&arguments)?, reading::reader(&arguments)?);
         let options = ReadOptions { whole_lines: arguments.partial, ..arguments.limits().reading(Instant::now()) };
         let (log, account) = request.read(&reader, &file, &options)?;
-        let results = RuleResults { reading: Reading::from_pair(account), ..request.judge(&log)? };
+        let results = RuleResults { reading: Reading::new(account), ..request.judge(&log)? };
         Ok(suspects::settled(results, &file, &reader, None)?.text(&file))
     };
     let text = check().unwrap_or_else(|CliError(trouble)| trouble);

@@ -254,7 +254,7 @@ fn step(step: &Step) -> Json {
 mod tests {
     use super::*;
 
-    fn new<B: Body>(operation: &B, reply: Json) -> Result<Outcome<B::Result>, ProtocolError> {
+    fn answered<B: Body>(operation: &B, reply: Json) -> Result<Outcome<B::Result>, ProtocolError> {
         outcome(operation, &operation.request(), &reply)
     }
 
@@ -262,9 +262,9 @@ mod tests {
     fn only_known_codes_are_definite_and_a_missing_key_is_read() {
         let error = |code| json!({"type": "error", "code": code, "text": "no"});
         let write = KvOperation::Write { key: 1, value: 2 };
-        assert_eq!(of(&write, error(11)).unwrap(), Outcome::Fail("no".to_owned()));
-        assert_eq!(of(&write, error(1000)).unwrap(), Outcome::Info("no".to_owned()));
-        assert_eq!(of(&KvOperation::Read { key: 1 }, error(20)).unwrap(), Outcome::Ok(None));
+        assert_eq!(answered(&write, error(11)).unwrap(), Outcome::Fail("no".to_owned()));
+        assert_eq!(answered(&write, error(1000)).unwrap(), Outcome::Info("no".to_owned()));
+        assert_eq!(answered(&KvOperation::Read { key: 1 }, error(20)).unwrap(), Outcome::Ok(None));
     }
 
     #[test]
@@ -275,10 +275,10 @@ mod tests {
             json!({"type": "write_ok", "value": 7}),
             json!(7),
         ] {
-            assert!(of(&KvOperation::Read { key: 1 }, reply).is_err());
+            assert!(answered(&KvOperation::Read { key: 1 }, reply).is_err());
         }
         let transaction = Transaction { steps: vec![Step::Read(1), Step::Append(1, 5)] };
-        let reply = |steps| of(&transaction, json!({"type": "txn_ok", "txn": steps}));
+        let reply = |steps| answered(&transaction, json!({"type": "txn_ok", "txn": steps}));
         assert_eq!(
             reply(json!([["r", 1, [4]], ["append", 1, 5]])).unwrap(),
             Outcome::Ok(vec![Found::List(vec![4]), Found::Nothing])
