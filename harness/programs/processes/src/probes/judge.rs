@@ -8,7 +8,7 @@ use super::suite::{Suite, is_accepted};
 #[derive(Debug, PartialEq)]
 pub(crate) enum Verdict {
     Holds,
-    /// With the reason.
+    /// The text says why nothing was judged.
     Unjudged(String),
     /// A deviation that has done no harm to the data.
     Remark(String),
@@ -43,26 +43,24 @@ impl Case<'_> {
         // A restart may end a session, and a token may expire while a run waits. Such reads say nothing about the data.
         let refusals = runs.iter().flat_map(|run| run.after.refusals());
         let masks = self.masks.with_places(restless).with_readers(refusals.map(|place| place.reader));
-        let case = Case { masks: &masks, ..*self };
-
-        match case.judge_unmasked_places() {
-            Verdict::Fails { sentence, .. } if !matches!(self.step.act, Act::Stop(_)) => {
-                case.judge_without_logs(&sentence)
-            }
-            verdict => verdict,
-        }
+        Case { masks: &masks, ..*self }.judge_data_and_logs()
     }
 
-    /// A log may show attempts, and need not be in step with the data. `failure` is the sentence with the logs.
-    fn judge_without_logs(&self, failure: &str) -> Verdict {
+    /// A log may show attempts, and need not be in step with the data. But it must not lose a line to a stop.
+    fn judge_data_and_logs(&self) -> Verdict {
         let runs = self.controls.iter().copied().chain([self.experiment]);
         let logs = runs.flat_map(|run| run.before.places_of_logs().chain(run.after.places_of_logs()));
+        let of_data = Case { masks: &self.masks.with_places(logs), ..*self }.judge_unmasked_places();
+        if matches!(of_data, Verdict::Fails { .. }) {
+            return of_data;
+        }
 
-        match (Case { masks: &self.masks.with_places(logs), ..*self }).judge_unmasked_places() {
-            Verdict::Holds | Verdict::Unjudged(_) => {
-                Verdict::Remark(format!("only a log is out of step after {}: {failure}", self.route()))
+        match self.judge_unmasked_places() {
+            lost @ Verdict::Fails { .. } if matches!(self.step.act, Act::Stop(_)) => lost,
+            Verdict::Fails { sentence, .. } if of_data == Verdict::Holds => {
+                Verdict::Remark(format!("only a log is out of step after {}: {sentence}", self.route()))
             }
-            verdict => verdict,
+            _ => of_data,
         }
     }
 

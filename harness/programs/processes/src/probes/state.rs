@@ -30,9 +30,8 @@ static BOOKKEEPING: LazyLock<Regex> =
 
 /// The names of logs and counts of attempts. No experiment can tell them from data: a line that is logged before the work
 /// looks like the first row of a torn write, and a repeated delivery like a second charge.
-static LOG: LazyLock<Regex> = LazyLock::new(|| {
-    pattern(r"(^|[^a-zA-Z])(?i:audit|(logs?|activity|usage|attempts|deliveries)($|[^a-z]))|[a-z]Logs?($|[^a-z])")
-});
+const LOGS: [&str; 7] = ["audit", "auditlog", "log", "logs", "activity", "attempts", "deliveries"];
+static WORD: LazyLock<Regex> = LazyLock::new(|| pattern("[A-Z]?[a-z]+|[A-Z]+"));
 
 /// A field in the answer to one read.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,7 +45,8 @@ pub(crate) struct Place {
 
 impl Place {
     fn is_of_log(&self) -> bool {
-        LOG.is_match(&self.route) || LOG.is_match(&self.path)
+        let mut words = WORD.find_iter(&self.route).chain(WORD.find_iter(&self.path));
+        words.any(|word| LOGS.iter().any(|log| word.as_str().eq_ignore_ascii_case(log)))
     }
 }
 
@@ -264,9 +264,11 @@ pub(super) mod tests {
         let is_log = |route: &str, path: &str| Place { reader: 0, route: route.into(), path: path.into() }.is_of_log();
 
         assert!(
-            is_log("GET /audit-trail", ".user") && is_log("GET /request_log", "") && is_log("GET /", ".accessLog.at")
+            is_log("GET /audit-trail", ".user")
+                && is_log("GET /request_log", "")
+                && is_log("GET /", ".recentActivity.at")
         );
-        assert!(!is_log("GET /catalog", ".login") && !is_log("GET /blogs/*", ".logo"));
+        assert!(!is_log("GET /catalog", ".login") && !is_log("GET /auditions/*", ".logo"));
     }
 
     #[test]

@@ -115,13 +115,16 @@ fn a_log_may_be_out_of_step_but_excuses_no_data() {
     let cut = Act::Cut(StatementName { node: "app".to_owned(), statement: "SET".to_owned(), nth: 2 });
     let before = &[r#"{"stock": 5, "orders": [], "audit": []}"#];
     let control = observed(before, &[r#"{"stock": 4, "orders": [1], "audit": ["buy"]}"#], &[200]);
+    let midway = state(&[r#"{"stock": 5, "orders": [1], "audit": ["buy"]}"#]);
+    let peek = Observed { between: Some(midway), ..control.clone() };
 
     for (found, verdict) in [
         (r#"{"stock": 5, "orders": [], "audit": ["buy"]}"#, "remark"),
-        (r#"{"stock": 4, "orders": [1], "audit": []}"#, "remark"),
         (r#"{"stock": 5, "orders": [1], "audit": ["buy"]}"#, "torn write"),
+        (r#"{"stock": 5, "orders": [1], "audit": ["buy", "started"]}"#, "torn write"),
     ] {
-        assert_eq!(judge("POST", cut.clone(), &control, &observed(before, &[found], &[])), verdict, "{found}");
+        let experiment = observed(before, &[found], &[]);
+        assert_eq!(judge_by("POST", cut.clone(), &[&control, &peek], &experiment), verdict, "{found}");
     }
 }
 
