@@ -118,7 +118,8 @@ impl Request {
         }
 
         if let Some(answer) = self.options.missing.as_ref().filter(|answer| **answer != Value::Nil) {
-            history = missing::as_nil(&history, &initial::spelled(answer, &history));
+            let answer = initial::spelled(answer, &history);
+            history = missing::declared(history, &answer, subject)?;
         }
 
         let mut question = self.question(subject, history.has_real_time());

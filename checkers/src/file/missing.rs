@@ -27,8 +27,23 @@ pub(super) fn can_be_empty(subject: Subject) -> bool {
     }
 }
 
+/// Applies the option. If the value is also written, only a store can tell its reads from those of a missing key.
+pub(super) fn declared(mut history: History, missing: &Value, subject: Subject) -> Result<History, CheckError> {
+    if !can_be_empty(subject) || !history.operations().any(|operation| may_write(operation, missing)) {
+        return Ok(as_nil(&history, missing));
+    }
+    if subject.model_kind() != Some(ModelKind::Store) {
+        let problem =
+            format!("{MISSING} {}: the history also writes this value, so it needs --model store", typed(missing));
+        return Err(CheckError::new(ErrorKind::Options, problem));
+    }
+
+    history.set_missing(Some(missing.clone()));
+    Ok(history)
+}
+
 /// The same history with nil in the place of each answer `missing`.
-pub(super) fn as_nil(history: &History, missing: &Value) -> History {
+fn as_nil(history: &History, missing: &Value) -> History {
     let mut history = history.rewritten(|operation| {
         let argument = match operation.argument().as_pair() {
             Some((expected, new)) if operation.function() == "cas" && expected == missing => {

@@ -94,7 +94,7 @@ fn a_byte_order_mark_names_the_encoding() {
     assert_eq!(verdict(&marked, |_| {}), "invalid");
     for order in [u16::to_le_bytes, u16::to_be_bytes] {
         assert_eq!(verdict(Vec::from_iter(marked.encode_utf16().flat_map(order)), |_| {}), "invalid");
-        let unpaired = marked.encode_utf16().chain([0xd800, 0x0a]);
+        let unpaired = marked.encode_utf16().chain([0xd800]);
         assert!(question(Vec::from_iter(unpaired.flat_map(order))).contains("unpaired surrogate"));
         assert!(question(Vec::from_iter(text.encode_utf16().flat_map(order))).contains("without a byte order mark"));
     }
@@ -146,6 +146,12 @@ fn an_answer_that_nobody_wrote_does_not_hide_a_violation() {
 }
 
 #[test]
+fn a_value_that_was_written_cannot_stand_for_nothing() {
+    let refusal = checked(table(&["write,x,0", "read,x,0"]), |options| options.missing = Some(Value::Int(0)));
+    assert!(refusal.unwrap_err().to_string().contains("also writes"));
+}
+
+#[test]
 fn a_year_of_two_digits_is_not_taken_for_a_day() {
     let on = |[first, second]: [&str; 2]| {
         let rows =
@@ -153,10 +159,12 @@ fn a_year_of_two_digits_is_not_taken_for_a_day() {
         format!("client,op,value,start,end\n{}", rows.concat())
     };
 
-    for days in [["26-03-31", "26-04-01"], ["26/12/31", "27/01/01"], ["26.03.05", "26.03.06"]] {
+    for days in [["26-03-31", "26-04-01"], ["26/12/31", "27/01/01"], ["26.03.05", "26.03.06"], ["25-12-01", "26-01-01"]]
+    {
         assert!(question(on(days)).contains("with four digits"), "{days:?}");
     }
-    for days in [["31-03-26", "01-04-26"], ["12/31/26", "01/01/27"], ["31.12.26", "01.01.27"]] {
+    for days in [["31-03-26", "01-04-26"], ["12/31/26", "01/01/27"], ["30.11.25", "01.01.26"], ["31/12/99", "01/01/00"]]
+    {
         assert_eq!(verdict(on(days), |_| {}), "valid", "{days:?}");
     }
 }

@@ -44,6 +44,12 @@ impl DateOrder {
     }
 }
 
+/// The positions of the year, the month and the day among the numbers of a date.
+type Positions = [usize; 3];
+const YEAR_FIRST: Positions = [0, 1, 2];
+const DAY_FIRST: Positions = [2, 1, 0];
+const MONTH_FIRST: Positions = [2, 0, 1];
+
 /// The two numbers before the year, in the order of the source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DayAndMonth {
@@ -75,16 +81,25 @@ impl DayAndMonth {
         self.separator != '.' && self.evident_order().is_none()
     }
 
-    /// True unless the two dates are in one year, or in a December and the January after it.
+    /// True if two dates with years of two digits are closest to each other with the year first.
     fn may_have_year_first(self, other: DayAndMonth) -> bool {
-        let is_december_before = |earlier: DayAndMonth, later: DayAndMonth| {
-            earlier.short_year.map(|year| year + 1) == later.short_year
-                && earlier.numbers.contains(&12)
-                && later.numbers.contains(&1)
-        };
-        self.short_year.zip(other.short_year).is_some_and(|(own, others)| own != others)
-            && !is_december_before(self, other)
-            && !is_december_before(other, self)
+        let Some(year_first) = self.days_until(other, YEAR_FIRST) else { return false };
+        [DAY_FIRST, MONTH_FIRST]
+            .into_iter()
+            .filter_map(|order| self.days_until(other, order))
+            .all(|days| year_first < days)
+            && year_first > 0
+    }
+
+    /// The rough distance of two dates under an order. `None` if one is no date then, or has a whole year.
+    fn days_until(self, other: DayAndMonth, order: Positions) -> Option<u32> {
+        Some(self.days(order)?.abs_diff(other.days(order)?))
+    }
+
+    fn days(self, order: Positions) -> Option<u32> {
+        let numbers = [self.numbers[0], self.numbers[1], self.short_year?];
+        let [year, month, day] = order.map(|position| u32::from(numbers[position]));
+        ((1..=12).contains(&month) && (1..=31).contains(&day)).then_some((year * 12 + month) * 31 + day)
     }
 
     fn evident_order(self) -> Option<DateOrder> {
@@ -138,7 +153,7 @@ impl Dates {
     pub(crate) fn contradiction(self, renaming: &Renaming) -> Option<String> {
         if self.may_have_year_first && DateOrder::declared(renaming).is_none() {
             return Some(
-                "found dates such as 26-03-31, whose year may come first: write it with four digits".to_owned(),
+                "found dates that seem to begin with a year of two digits: write it with four digits".to_owned(),
             );
         }
 

@@ -65,7 +65,7 @@ impl Step {
         head.iter().any(|&byte| quotes.ends_line(byte)).then(|| Step::CarriageReturns(Quotes::default()))
     }
 
-    /// Converts bytes and appends the result.
+    /// Converts bytes and appends the result. No bytes stand for the end of the source.
     fn rewrite(&mut self, bytes: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
         match self {
             Step::Decode(decoder) => return decode(decoder, bytes, out),
@@ -82,12 +82,12 @@ impl Step {
 /// A replacement character for each unpaired surrogate would make different values equal.
 fn decode(decoder: &mut Decoder, bytes: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
     out.resize(decoder.max_utf8_buffer_length_without_replacement(bytes.len()).expect("a piece is short"), 0);
-    let (result, _, written) = decoder.decode_to_utf8_without_replacement(bytes, out, false);
+    let (result, _, written) = decoder.decode_to_utf8_without_replacement(bytes, out, bytes.is_empty());
     out.truncate(written);
 
     match result {
         DecoderResult::InputEmpty => Ok(()),
-        _ => Err(io::Error::other("found an unpaired surrogate, which is no UTF-16: escape it, or write UTF-8")),
+        _ => Err(io::Error::other("found an unpaired surrogate or half a character, which is no UTF-16: write UTF-8")),
     }
 }
 
@@ -97,6 +97,7 @@ pub(crate) struct Rewritten<'s> {
     step: Step,
     raw: Vec<u8>,
     ready: Cursor<Vec<u8>>,
+    has_ended: bool,
 }
 
 impl<'s> Rewritten<'s> {
@@ -105,7 +106,7 @@ impl<'s> Rewritten<'s> {
     pub(crate) fn if_needed(head: &[u8], rest: Box<dyn Read + Send + 's>) -> Result<Self, Box<dyn Read + Send + 's>> {
         let Some(step) = Step::needed(head) else { return Err(rest) };
         let source = Box::new(Cursor::new(head.to_vec()).chain(rest));
-        Ok(Rewritten { source, step, raw: vec![0; 64 << 10], ready: Cursor::default() })
+        Ok(Rewritten { source, step, raw: vec![0; 64 << 10], ready: Cursor::default(), has_ended: false })
     }
 }
 
@@ -113,13 +114,12 @@ impl Read for Rewritten<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
             let read = self.ready.read(buffer)?;
-            if read > 0 || buffer.is_empty() {
+            if read > 0 || buffer.is_empty() || self.has_ended {
                 return Ok(read);
             }
             let read = self.source.read(&mut self.raw)?;
-            if read == 0 {
-                return Ok(0);
-            }
+            self.has_ended = read == 0;
+
             let mut out = std::mem::take(&mut self.ready).into_inner();
             out.clear();
             self.step.rewrite(&self.raw[..read], &mut out)?;

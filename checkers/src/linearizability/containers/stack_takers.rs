@@ -42,14 +42,14 @@ pub(super) fn has_order_with_takers(
         let guess = with_takers(history, elements, &staying);
         let Some(violation) = violation_of(&guess) else { return true };
 
-        // The last of them has got the latest pop.
+        // Of the elements in the violation, the one with the latest deadline has got the latest pop.
         let is_involved = |at: usize| violation.units.iter().any(|unit| unit.contains(&guess.elements[at].put));
         let Some((deadline, at)) = staying.iter_mut().rfind(|(_, at)| is_involved(*at)) else { return false };
         let too_late = guess.elements[*at].take_invoked;
         if too_late > *deadline {
             return false;
         }
-        *deadline = too_late.min(last_completion(history, &violation)) - 1;
+        *deadline = too_late.min(last_completion(history, &violation)).saturating_sub(1);
     }
     false
 }

@@ -96,7 +96,10 @@ impl OutputArguments {
             (part, _) = part.without_ties(TieOrder::Interleaved(&|_| 0));
         }
 
-        let text = written(&part, question, self.format_of(out))?;
+        let text = match written(&part, question, self.format_of(out)) {
+            Ok(text) => text,
+            Err(CliError(problem)) => return Ok(Some(format!("--reduce wrote no history. {problem}"))),
+        };
         write_named(out, text.as_bytes()).map_err(|error| CliError(format!("--reduce {error}")))?;
         Ok(Some(format!("the {} operations that prove the violation are in {}", part.len(), out.display())))
     }
