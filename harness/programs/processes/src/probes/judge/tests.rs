@@ -118,13 +118,12 @@ fn a_log_may_be_out_of_step_but_excuses_no_data() {
     let midway = state(&[r#"{"stock": 5, "orders": [1], "audit": ["buy"]}"#]);
     let peek = Observed { between: Some(midway), ..control.clone() };
 
-    for (found, verdict) in [
-        (r#"{"stock": 5, "orders": [], "audit": ["buy"]}"#, "remark"),
-        (r#"{"stock": 5, "orders": [1], "audit": ["buy"]}"#, "torn write"),
-        (r#"{"stock": 5, "orders": [1], "audit": ["buy", "started"]}"#, "torn write"),
-    ] {
-        let experiment = observed(before, &[found], &[]);
-        assert_eq!(judge_by("POST", cut.clone(), &[&control, &peek], &experiment), verdict, "{found}");
+    let only_logged = observed(before, &[r#"{"stock": 5, "orders": [], "audit": ["buy"]}"#], &[]);
+    assert_eq!(judge("POST", cut.clone(), &control, &only_logged), "remark");
+
+    for audit in [r#"["buy"]"#, r#"["buy", "started"]"#] {
+        let torn = observed(before, &[&format!(r#"{{"stock": 5, "orders": [1], "audit": {audit}}}"#)], &[]);
+        assert_eq!(judge_by("POST", cut.clone(), &[&control, &peek], &torn), "torn write", "{audit}");
     }
 }
 
