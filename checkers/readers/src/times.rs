@@ -30,17 +30,32 @@ type Unit = (u64, usize, &'static str);
 const UNITS: [Unit; 4] = [(1, 0, "ns"), (1_000, 3, "\u{b5}s"), (1_000_000, 6, "ms"), (1_000_000_000, 9, "s")];
 
 /// The forms of dates that can be written like the source.
-const DATES: [&str; 7] = [
+const DATES: [&str; 8] = [
     "%Y-%m-%dT%H:%M:%S",
     "%Y-%m-%d %H:%M:%S",
     "%Y/%m/%d %H:%M:%S",
     "%d.%m.%Y %H:%M:%S",
+    "%d.%m.%y %H:%M:%S",
     "%d-%b-%Y %H:%M:%S",
     "%H:%M:%S",
     "%-H:%M:%S",
 ];
-const DAY_FIRST: [&str; 3] = ["%d/%m/%Y %H:%M:%S", "%-d/%-m/%Y %-H:%M:%S", "%d-%m-%Y %H:%M:%S"];
-const MONTH_FIRST: [&str; 3] = ["%m/%d/%Y %H:%M:%S", "%-m/%-d/%Y %-H:%M:%S", "%m-%d-%Y %H:%M:%S"];
+const DAY_FIRST: [&str; 6] = [
+    "%d/%m/%Y %H:%M:%S",
+    "%-d/%-m/%Y %-H:%M:%S",
+    "%d-%m-%Y %H:%M:%S",
+    "%d/%m/%y %H:%M:%S",
+    "%-d/%-m/%y %-H:%M:%S",
+    "%d-%m-%y %H:%M:%S",
+];
+const MONTH_FIRST: [&str; 6] = [
+    "%m/%d/%Y %H:%M:%S",
+    "%-m/%-d/%Y %-H:%M:%S",
+    "%m-%d-%Y %H:%M:%S",
+    "%m/%d/%y %H:%M:%S",
+    "%-m/%-d/%y %-H:%M:%S",
+    "%m-%d-%y %H:%M:%S",
+];
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -145,6 +160,7 @@ mod tests {
             ("2026-01-31T12:00:00.123Z", 0, "2026-01-31T12:00:01.623Z"),
             ("2026-01-31 12:00:00,250+02:00", 0, "2026-01-31 12:00:01,750+02:00"),
             ("31.01.2026 12:00:00", 0, "31.01.2026 12:00:01.5"),
+            ("1/31/26 9:00:00", 0, "1/31/26 9:00:01.5"),
             ("12:00:00.5", 0, "12:00:02"),
             ("8:05:01", 0, "8:05:02.5"),
         ] {
