@@ -94,15 +94,13 @@ pub(super) fn measure(
         .collect())
 }
 
-/// The advice of the checkers names flags that only `check` has, so this adds those of `compare`. A record has only the
-/// sentence and not its cause, so the addition states its own condition.
+/// The advice of the checkers names flags that only `check` has.
 fn why_undecided(record: &RunRecord) -> Option<String> {
-    if record.verdict != VerdictWord::Unknown {
-        return None;
-    }
-
-    let reason = record.undecided.as_ref()?;
-    Some(format!("{reason}. If the check reached a limit, use a lower --rate, or a shorter --time"))
+    let reason = record.undecided.as_ref().filter(|_| record.verdict == VerdictWord::Unknown)?;
+    Some(match reason.split_once("What would help") {
+        Some((cause, _)) => format!("{cause}Use a lower --rate, or a shorter --time"),
+        None => reason.clone(),
+    })
 }
 
 fn sentences(record: &RunRecord) -> impl Iterator<Item = &String> {
