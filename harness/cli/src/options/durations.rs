@@ -40,7 +40,8 @@ pub(crate) fn exact_milliseconds(text: &str) -> Option<f64> {
     let mut rest = text;
     loop {
         let (number, tail) = rest.split_at(rest.find(char::is_alphabetic)?);
-        let (unit, next) = tail.split_at(tail.find(char::is_numeric).unwrap_or(tail.len()));
+        let (unit, next) =
+            tail.split_at(tail.find(|char: char| char.is_numeric() || char == '.').unwrap_or(tail.len()));
         parts.push(in_milliseconds(number, unit)?);
 
         if next.is_empty() {
@@ -70,6 +71,7 @@ mod tests {
     #[test]
     fn the_parts_of_a_duration_add_up() {
         assert_eq!(simulated_time("1m30s").ok(), Some(90_000));
+        assert_eq!(simulated_time("1m.5s").ok(), Some(60_500));
         assert_eq!(wall_time("1h2m3.5s").ok(), Some(3_723_500));
         assert!(simulated_time("1h1s").is_err(), "the limit applies to the sum");
     }

@@ -1,4 +1,4 @@
-"""Invoices with an audit log of all attempts, and an outbox that delivers at least once.
+"""Invoices with an audit log, and an outbox that delivers at least once.
 
 Usage: invoices.py serve HOST PORT BUGS, or invoices.py test URL.
 """
@@ -28,8 +28,8 @@ def deliver():
     ):
         execute(
             "sink",
-            "insert into inbox values (?, ?, 1) on conflict do update set deliveries = deliveries + 1"
-            + again,
+            "insert into inbox values (?, ?, 1)"
+            " on conflict do update set deliveries = deliveries + 1" + again,
             number,
             amount,
         )
