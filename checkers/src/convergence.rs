@@ -157,7 +157,7 @@ impl<'a> Object<'a> {
 }
 
 fn divergence(proof: &[Operation<'_>], results: usize, place: &str) -> Anomaly {
-    let reads = Vec::from_iter(proof.iter().map(|read| format!("process {} read {}", read.client(), read.result())));
+    let reads = Vec::from_iter(proof.iter().map(|read| format!("client {} read {}", read.client(), read.result())));
     let rest = if results > 2 { format!("; in total, there were {results} different results") } else { String::new() };
     anomaly("divergence", proof, format!("after healing, {} from {place}{rest}", reads.join(" and ")))
 }

@@ -2,7 +2,7 @@
 //! next stronger ones.
 //!
 //! ```text
-//!   linearizable        ✗ stale-read: process 3 read 4 from key 7 …          the weakest level that is violated
+//!   linearizable        ✗ stale-read: client 3 read 4 from key 7 …          the weakest level that is violated
 //!   sequential          ✓                                                    the strongest level that holds
 //!   causal-memory …     ✓ implied
 //! ```

@@ -83,7 +83,7 @@ async function readRun() {
 
   /** A long string has a short form, which keeps the places where it differs from similar ones. */
   const brief = (at) => p.labels[at] ?? p.strings[at];
-  const client = (process) => p.names[process] ?? `process ${process}`;
+  const client = (process) => p.names[process] ?? `client ${process}`;
   /** Several processes may have one name. @param {number[]} processes @param {Record<number, string>} names */
   const clientsOf = (processes, names) => [
     ...new Set(processes.map((process, n) => names[process] ?? (n === 0 ? client(process) : process))),

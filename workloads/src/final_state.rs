@@ -124,7 +124,7 @@ pub(crate) fn with_repeated_writes(is_consistent: fn(&Value, &Value) -> bool) ->
 fn lost_write(write: Operation<'_>, read: Operation<'_>) -> Anomaly {
     let of = read.key().map_or_else(String::new, |key| format!(" of key {key}"));
     let sentence = format!(
-        "the last read{of} returned {} {}, although the {} of {} by process {} had succeeded {}",
+        "the last read{of} returned {} {}, although the {} of {} by client {} had succeeded {}",
         read.result(),
         read.ended(),
         write.function(),

@@ -107,7 +107,7 @@ fn read_back<'a>(
 fn anomaly(commit: Operation<'_>, key: &Value, value: &Value, read: Operation<'_>) -> Anomaly {
     let or_later = if steps(commit, "w").next().is_some() { ", or a value that may have replaced it" } else { "" };
     let sentence = format!(
-        "process {} committed {value} to key {key} {}, and no final read has it{or_later}",
+        "client {} committed {value} to key {key} {}, and no final read has it{or_later}",
         commit.process(),
         commit.ended()
     );

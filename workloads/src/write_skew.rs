@@ -213,9 +213,9 @@ fn judge(history: &History, _: &Budget) -> Verdict {
         steps(transaction.argument()).any(|(word, key, value)| word == "w" && absent.contains(&(key, value)))
     };
     let leavers: Vec<Recorded<'_>> = history.operations().filter(writes_absence).collect();
-    let who: Vec<String> = leavers.iter().map(|leaver| format!("process {}", leaver.process())).collect();
+    let who: Vec<String> = leavers.iter().map(|leaver| format!("client {}", leaver.process())).collect();
     let sentence = format!(
-        "process {} found both {} and {} absent: {} left, each after finding the other on call",
+        "client {} found both {} and {} absent: {} left, each after finding the other on call",
         witness.process(),
         absent[0].0,
         absent[1].0,

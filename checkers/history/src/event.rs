@@ -76,7 +76,7 @@ impl EventType {
 pub enum BrokenRule<P = u32> {
     /// A process invoked an operation while another was open.
     #[error(
-        "process {process} invokes {} while its {} (event {opened}) is still open: \
+        "client {process} invokes {} while its {} (event {opened}) is still open: \
          expected the completion of that operation first",
         .function.escape_debug(),
         .open.escape_debug()
@@ -93,7 +93,7 @@ pub enum BrokenRule<P = u32> {
     },
     /// A completion without an invocation.
     #[error(
-        "process {process} completes {}, but has no open operation: expected its invocation first",
+        "client {process} completes {}, but has no open operation: expected its invocation first",
         .function.escape_debug()
     )]
     NothingOpen {
@@ -104,7 +104,7 @@ pub enum BrokenRule<P = u32> {
     },
     /// The completion has a different function than the invocation.
     #[error(
-        "process {process} completes {}, but its open operation is {} (event {opened})",
+        "client {process} completes {}, but its open operation is {} (event {opened})",
         .function.escape_debug(),
         .open.escape_debug()
     )]
@@ -120,7 +120,7 @@ pub enum BrokenRule<P = u32> {
     },
     /// The completion has a different key than the invocation.
     #[error(
-        "process {process} completes {} on key {key}, but had invoked it on key {opened_key}",
+        "client {process} completes {} on key {key}, but had invoked it on key {opened_key}",
         .function.escape_debug()
     )]
     OtherKey {

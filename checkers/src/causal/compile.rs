@@ -302,7 +302,7 @@ impl Matcher<'_> {
         let value = self.accesses.value(self.history, access.value);
         let place = self.accesses.keys[access.key as usize].as_ref().map(|key| format!(" from key {key}"));
         let place = place.unwrap_or_default();
-        format!("process {} read {value}{place} in operation {}", operation.client(), operation.index())
+        format!("client {} read {value}{place} in operation {}", operation.client(), operation.index())
     }
 
     fn index(&self, row: u32) -> u64 {

@@ -151,9 +151,9 @@ impl<'a> Description<'a> {
         };
         let although = match self.found.name {
             "read-your-writes" => format!("it had {verb} {new} itself"),
-            "monotonic-reads" => format!("it had already seen the operation in which process {other} had {verb} {new}"),
-            "monotonic-writes" => format!("it had seen a write that process {other} made after it had {verb} {new}"),
-            "writes-follow-reads" => format!("it had seen a write of a process that had read {new}"),
+            "monotonic-reads" => format!("it had already seen the operation in which client {other} had {verb} {new}"),
+            "monotonic-writes" => format!("it had seen a write that client {other} made after it had {verb} {new}"),
+            "writes-follow-reads" => format!("it had seen a write of a client that had read {new}"),
             _ => return None,
         };
         let has_read = |step: &Step| matches!(step.why, StepReason::Reads { key: seen } if seen == key);
@@ -161,7 +161,7 @@ impl<'a> Description<'a> {
             "monotonic-reads" if self.found.cycle.first().is_some_and(has_read) => format!("it had already read {new}"),
             _ => although,
         };
-        Some(format!("process {} {did} {}, although {although}", read.client(), read.ended()))
+        Some(format!("client {} {did} {}, although {although}", read.client(), read.ended()))
     }
 
     fn operation(&self, node: Node) -> Operation<'a> {
@@ -191,7 +191,7 @@ impl<'a> Description<'a> {
     }
 
     fn process_and_operation(&self, node: Node) -> String {
-        format!("process {} (operation {})", self.operation(node).client(), self.operation(node).index())
+        format!("client {} (operation {})", self.operation(node).client(), self.operation(node).index())
     }
 
     /// Returns the operation's index and, if recorded, its time in seconds.
@@ -215,7 +215,7 @@ impl<'a> Description<'a> {
     }
 
     fn process_and_time(&self, node: Node) -> String {
-        format!("process {} {}", self.operation(node).client(), self.operation_and_time(node))
+        format!("client {} {}", self.operation(node).client(), self.operation_and_time(node))
     }
 
     /// Describes a single read or write; larger operations are only named.
@@ -225,10 +225,10 @@ impl<'a> Description<'a> {
         let place = |key: Option<&Value>| key.map_or_else(|| "the register".to_owned(), |key| format!("key {key}"));
         match micro_operations(operation).unwrap_or_default()[..] {
             [(true, key, value)] => {
-                format!("process {process} writing {value} to {} {}", place(key), self.operation_and_time(node))
+                format!("client {process} writing {value} to {} {}", place(key), self.operation_and_time(node))
             }
             [(false, key, value)] => {
-                format!("process {process} reading {value} from {} {}", place(key), self.operation_and_time(node))
+                format!("client {process} reading {value} from {} {}", place(key), self.operation_and_time(node))
             }
             _ => self.process_and_time(node),
         }
@@ -265,7 +265,7 @@ impl<'a> Description<'a> {
                 let process = self.operation(step.from).client();
                 let first = self.operation(step.from).index();
                 let second = self.operation(step.to).index();
-                format!("process {process} did operation {first} before operation {second}")
+                format!("client {process} did operation {first} before operation {second}")
             }
             StepReason::Reads { key } => {
                 let place = self.place(key);
@@ -381,7 +381,7 @@ impl<'a> Description<'a> {
                 let what = match (self.found.name, reader) {
                     ("CyclicCO", _) => "causal order has a cycle".to_owned(),
                     ("CyclicHB" | "read-your-writes" | "monotonic-reads" | "monotonic-writes", Some(reader)) => {
-                        format!("no order of the writes explains all reads of process {}", reader.client())
+                        format!("no order of the writes explains all reads of client {}", reader.client())
                     }
                     ("CyclicCF", Some(reader)) if self.is_of_one_reader() => {
                         format!("no order of the writes explains all reads of operation {}", reader.index())

@@ -52,7 +52,7 @@ fn describe(accesses: &Accesses, earlier: (Operation<'_>, Access), later: (Opera
     let value = |access: Access| accesses.value(later.history(), access.value);
     let place = accesses.keys[initial.key as usize].as_ref().map(|key| format!(" from key {key}")).unwrap_or_default();
     let sentence = format!(
-        "process {} read the initial value {}{place} in operation {}, although it had {} {} in operation {}, and nobody \
+        "client {} read the initial value {}{place} in operation {}, although it had {} {} in operation {}, and nobody \
          wrote {1} there",
         later.client(),
         value(initial),

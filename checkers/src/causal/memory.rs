@@ -82,7 +82,7 @@ impl Pasts {
         let (width, sessions) = (*width, relation.sessions);
         slot.fill(NONE);
         rows.clear();
-        let mut progress = limits.start_phase("ordering the operations that a process sees", sessions.len());
+        let mut progress = limits.start_phase("ordering the operations that a client sees", sessions.len());
         relation.walk([last], |node| {
             progress.step()?;
             let start = rows.len();
@@ -157,7 +157,7 @@ impl View<'_> {
     ) -> Result<Option<Step>, Exhausted> {
         let sessions = self.sessions;
         let mut progress =
-            limits.start_phase("ordering writes by the reads of a process", sessions.nodes(self.session).len());
+            limits.start_phase("ordering writes by the reads of a client", sessions.nodes(self.session).len());
         for reader in sessions.view(self.session) {
             progress.step()?;
             for read in sessions.reads(reader) {

@@ -26,7 +26,7 @@ pub(super) fn add(anomaly: &mut Anomaly, wrong: Operation<'_>, question: &Questi
         let write = history.operation(id);
         anomaly.sources.push(id);
         anomaly.why.push(format!(
-            "the {} #{} of process {} would explain #{}, but it failed",
+            "the {} #{} of client {} would explain #{}, but it failed",
             write.function(),
             write.index(),
             write.client(),

@@ -59,7 +59,7 @@ impl<'a> Writes<'a> {
         let place = read.key().map_or("the object".to_owned(), |key| format!("key {key}"));
         let (process, value) = (read.client(), read.result());
         let sentence =
-            format!("process {process} read {value} from {place} {}, although {}", read.ended(), had_done(newer));
+            format!("client {process} read {value} from {place} {}, although {}", read.ended(), had_done(newer));
         let why = vec![not_restored(&value.to_string(), &place, newer, read)];
         let (proof, sources) = (vec![newer.id(), read.id()], source.map(Operation::id).into_iter().collect());
         let anomaly = Anomaly { name: "stale-read", proof, sources, sentence, why, ..Anomaly::default() };

@@ -123,7 +123,7 @@ fn describe(operation: Operation<'_>, write: &Access<'_>, subject: Subject) -> S
         _ => "wrote",
     };
     let place = if write.key == Item::Nil { String::new() } else { format!(" to key {}", write.key) };
-    format!("process {} {verb} {}{place} {}", operation.client(), write.value, operation.ended())
+    format!("client {} {verb} {}{place} {}", operation.client(), write.value, operation.ended())
 }
 
 /// The acknowledged operations, the last one first.

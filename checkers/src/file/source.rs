@@ -70,7 +70,7 @@ pub(super) fn paired_by_ids(
     let id = request.reader().id_of_operations(file, options)?;
     let mut result = judge(request.renaming(&[(id.clone(), "process".to_owned())]));
     if let Ok(checked) = &mut result {
-        let note = format!("the calls of a client overlap, so `{id}` pairs the events and names their processes");
+        let note = format!("the calls of a client overlap, so `{id}` pairs the events and names their clients");
         checked.reading.notes.push(note);
     }
     Some(result)

@@ -84,7 +84,7 @@ impl<'a> Reads<'a> {
         let write = old.find(|write| self.misses(read, *write))?;
 
         let sentence = format!(
-            "a read by process {} missed the {} of {}, {} ms after it was acknowledged",
+            "a read by client {} missed the {} of {}, {} ms after it was acknowledged",
             read.client(),
             write.function(),
             write.argument(),
@@ -97,7 +97,7 @@ impl<'a> Reads<'a> {
         let earlier = self.missed_own_writes(read).next()?;
 
         let sentence =
-            format!("process {} added {}, and then read the set without it", read.client(), earlier.argument());
+            format!("client {} added {}, and then read the set without it", read.client(), earlier.argument());
         Some(Miss { name: "own-write-missed", breaks: Claim::Level(Level::ReadYourWrites), sentence, earlier, read })
     }
 
@@ -105,7 +105,7 @@ impl<'a> Reads<'a> {
         let earlier = *self.reads.iter().rfind(|earlier| precedes_in_session(**earlier, read))?;
         let gone = elements(earlier).iter().find(|element| !elements(read).contains(element))?;
 
-        let sentence = format!("process {} read the set with {gone}, and then without it", read.client());
+        let sentence = format!("client {} read the set with {gone}, and then without it", read.client());
         Some(Miss { name: "non-monotonic-read", breaks: Claim::Level(Level::MonotonicReads), sentence, earlier, read })
     }
 
@@ -115,7 +115,7 @@ impl<'a> Reads<'a> {
 
         let effect = addition.argument();
         let sentence = format!(
-            "process {} read the set with {effect} and without {cause}, although process {} had read {cause} before it \
+            "client {} read the set with {effect} and without {cause}, although client {} had read {cause} before it \
              added {effect}",
             read.client(),
             addition.client()

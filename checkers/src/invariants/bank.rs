@@ -158,7 +158,7 @@ impl<'a> Snapshots<'a> {
 fn judge_object(object: &Object<'_>, options: &Options, findings: &mut Findings) {
     let name = object.name();
     let snapshots = Snapshots::new(object);
-    let said = |read: Operation<'_>| format!("process {} read the accounts{name} {}", read.client(), read.ended());
+    let said = |read: Operation<'_>| format!("client {} read the accounts{name} {}", read.client(), read.ended());
     findings.judged += snapshots.all.len();
     findings.count("reads", snapshots.all.len());
     findings.count("nil-balances", snapshots.nil.len());
@@ -223,7 +223,7 @@ fn judge_accounts<'a>(
     let against = match witness {
         Some(other) => {
             let verb = if lacking.is_some() { "found it" } else { "did not find it" };
-            format!(", where process {} {verb} {}", other.client(), other.ended())
+            format!(", where client {} {verb} {}", other.client(), other.ended())
         }
         None => " compared with the given accounts".to_owned(),
     };
@@ -253,7 +253,7 @@ fn judge_totals<'a>(
     findings.at_least("off-by-max", u64::try_from(worst.off_by).unwrap_or(u64::MAX));
 
     let against = match witness {
-        Some(other) => format!("than process {} found {}", other.client(), other.ended()),
+        Some(other) => format!("than client {} found {}", other.client(), other.ended()),
         None => format!("than the expected {expected}"),
     };
     let describe = |one: &WrongTotal<'a>| format!("{}, and they held {} {against}", said(one.read), one.amounts());
@@ -263,7 +263,7 @@ fn judge_totals<'a>(
     if wrong.len() > 1 {
         let process = worst.read.client();
         let ended = worst.read.ended();
-        sentence += &format!("; the largest difference is that of process {process} {ended}: {}", worst.amounts());
+        sentence += &format!("; the largest difference is that of client {process} {ended}: {}", worst.amounts());
     }
     findings.anomalies.push(anomaly("wrong-total", [first.read].into_iter().chain(witness), sentence));
 }

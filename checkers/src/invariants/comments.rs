@@ -73,7 +73,7 @@ fn judge_object(object: &Object<'_>, findings: &mut Findings) {
     findings.count("causal-reverse", reversed.len());
     if let Some((missing, last, read)) = reversed.first() {
         let sentence = format!(
-            "process {} saw {}{} {} but not {}, which process {} had written {}, before the write of {} began{}",
+            "client {} saw {}{} {} but not {}, which client {} had written {}, before the write of {} began{}",
             read.client(),
             last.argument(),
             object.name(),

@@ -91,7 +91,7 @@ impl WrongRead<'_> {
             format!("all possible changes before it ended allow at most {bound}")
         };
         let name = object.name();
-        format!("process {} read {} from the counter{name} {}, but {why}", read.client(), read.result(), read.began())
+        format!("client {} read {} from the counter{name} {}, but {why}", read.client(), read.result(), read.began())
     }
 
     /// The possible changes of the opposite sign, unless there are too many to show.

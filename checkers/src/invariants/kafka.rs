@@ -177,10 +177,10 @@ impl<'a> Log<'a> {
         let not_sent = not_sent.filter(|(one, send)| send.is_none_or(|send| send.id() != one.by.id()));
         summarize(not_sent.filter(|(_, send)| send.is_some() == has_failed), |(one, send)| {
             let (process, log) = (one.by.client(), self.name(one.log));
-            let sentence = format!("process {process} polled {} from {log} {}", one.value, one.by.ended());
+            let sentence = format!("client {process} polled {} from {log} {}", one.value, one.by.ended());
             match send {
                 Some(send) => {
-                    let sentence = format!("{sentence}, although process {}'s send of it had failed", send.client());
+                    let sentence = format!("{sentence}, although client {}'s send of it had failed", send.client());
                     (vec![one.by, *send], sentence)
                 }
                 None => (vec![one.by], format!("{sentence}, and nobody ever sent it")),
@@ -197,7 +197,7 @@ impl<'a> Log<'a> {
         };
         summarize(self.polled().filter(is_own), |one| {
             let (process, log) = (one.by.client(), self.name(one.log));
-            let sentence = format!("process {process} polled {} from {log} in the transaction that sent it", one.value);
+            let sentence = format!("client {process} polled {} from {log} in the transaction that sent it", one.value);
             (vec![one.by], format!("{sentence}: a message is visible only once its transaction has committed"))
         })
     }
@@ -218,7 +218,7 @@ impl<'a> Log<'a> {
             Some(Cycle::Backwards(all)) => {
                 let (first, last) = (all[0], all[all.len() - 1]);
                 let sentence = format!(
-                    "{}, which ended {}, before process {} began {}",
+                    "{}, which ended {}, before client {} began {}",
                     describe(&all),
                     last.ended(),
                     first.client(),
@@ -229,14 +229,14 @@ impl<'a> Log<'a> {
         }
     }
 
-    /// Describes a dependency, as in `process 1 polled 7, which process 0 sent`.
+    /// Describes a dependency, as in `client 1 polled 7, which client 0 sent`.
     fn polled_of(&self, reader: Operation<'a>, sender: Operation<'a>) -> String {
         let is_sent = |one: &&Seen<'a>| {
             one.by.id() == reader.id()
                 && self.sent.get(&(one.log, one.value)).is_some_and(|send| send.id() == sender.id())
         };
         let value = self.polled().find(is_sent).map_or(&Value::Nil, |one| one.value);
-        format!("process {} polled {value}, which process {} sent", reader.client(), sender.client())
+        format!("client {} polled {value}, which client {} sent", reader.client(), sender.client())
     }
 
     /// Finds messages that were polled before they were sent.
@@ -245,7 +245,7 @@ impl<'a> Log<'a> {
         summarize(sent.filter(|(one, send)| one.by.completed() < send.invoked()), |(one, send)| {
             let (process, log, sender) = (one.by.client(), self.name(one.log), send.client());
             let sentence = format!(
-                "process {process} polled {} from {log} {}, but process {sender} began to send it only {}",
+                "client {process} polled {} from {log} {}, but client {sender} began to send it only {}",
                 one.value,
                 one.by.ended(),
                 send.began(),
@@ -267,7 +267,7 @@ impl<'a> Log<'a> {
             let (offset, log) = (one.offset, self.name(one.log));
             let (process, value, other) = (first.by.client(), first.value, one.by.client());
             let sentence = format!(
-                "at offset {offset} of {log} process {process} saw {value}, but process {other} saw {}",
+                "at offset {offset} of {log} client {process} saw {value}, but client {other} saw {}",
                 one.value
             );
             (self.evidence([first, *one]), sentence)
@@ -290,7 +290,7 @@ impl<'a> Log<'a> {
             let (process, log) = (step.to.by.client(), self.name(over.log));
             let (from, to) = (step.from.offset, step.to.offset);
             let sentence = format!(
-                "process {process} polled offset {from} of {log} and then offset {to}, which skips {} at offset {}",
+                "client {process} polled offset {from} of {log} and then offset {to}, which skips {} at offset {}",
                 over.value, over.offset
             );
             (step.operations().chain(self.evidence([*over])).collect(), sentence)
@@ -304,7 +304,7 @@ impl<'a> Log<'a> {
             let proof = self.committed(missed.sender).unwrap_or(missed.sender);
             let known = match missed.place {
                 _ if proof.id() != missed.sender.id() => {
-                    format!("in a transaction of which process {} polled another message", proof.client())
+                    format!("in a transaction of which client {} polled another message", proof.client())
                 }
                 Some(place) => format!("acknowledged at offset {} {}", place.offset, missed.sender.ended()),
                 None => format!("acknowledged {}", missed.sender.ended()),
@@ -313,21 +313,21 @@ impl<'a> Log<'a> {
             let fate = if was_given_back { "only aborted transactions polled it" } else { "it was never polled" };
             let passed = match missed.passed {
                 Passed::Later(later, _) => format!(
-                    "process {} polled the later message {} at offset {}",
+                    "client {} polled the later message {} at offset {}",
                     later.by.client(),
                     later.value,
                     later.offset
                 ),
                 Passed::End(poll, _) => {
                     format!(
-                        "process {} polled until the end of the log, which was empty {}",
+                        "client {} polled until the end of the log, which was empty {}",
                         poll.client(),
                         poll.ended()
                     )
                 }
             };
             let sentence =
-                format!("process {process} had sent {value} to {log}, {known}, and {fate}, although {passed}");
+                format!("client {process} had sent {value} to {log}, {known}, and {fate}, although {passed}");
             (missed.operations(self), sentence)
         })
     }
@@ -337,7 +337,7 @@ impl<'a> Log<'a> {
             let (process, log) = (step.to.by.client(), self.name(step.to.log));
             let (from, to) = (step.from.offset, step.to.offset);
             let sentence =
-                format!("process {process} {did} offset {from} of {log}, and then offset {to} {}", step.to.by.ended());
+                format!("client {process} {did} offset {from} of {log}, and then offset {to} {}", step.to.by.ended());
             (step.operations().chain(self.evidence([step.from, step.to])).collect(), sentence)
         })
     }

@@ -227,7 +227,7 @@ fn fork(object: &Object<'_>, snapshots: &[Snapshot<'_>], forked: &[usize], names
         let missed = cycle[(place + 1) % cycle.len()].1;
         let (saw, missed) = (names[saw as usize], names[missed as usize]);
         let name = if place == 0 { object.name() } else { String::new() };
-        let who = format!("process {} saw the write to key {saw}{name} {}", read.client(), read.ended());
+        let who = format!("client {} saw the write to key {saw}{name} {}", read.client(), read.ended());
         if cycle.len() == 1 {
             format!("{who} and did not see it")
         } else {

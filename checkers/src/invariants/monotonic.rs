@@ -98,7 +98,7 @@ fn report(object: &Object<'_>, name: &'static str, decreases: &[Decrease<'_>], f
     findings.count(name, decreases.len());
     if let Some(((now, value), (then, greater))) = decreases.first() {
         let sentence = format!(
-            "process {} received {value}{} {}, although process {} had received {greater} {}{}",
+            "client {} received {value}{} {}, although client {} had received {greater} {}{}",
             now.client(),
             object.name(),
             now.began(),

@@ -121,7 +121,7 @@ fn judge_object<'a>(object: &Object<'a>, options: &Options, findings: &mut Findi
     }
     if let (false, Some((element, uses, out, may))) = (options.duplicates, duplicated.first()) {
         let sentence = format!(
-            "process {} dequeued {element}{name} {}, and by then it had been dequeued more often than it may have been \
+            "client {} dequeued {element}{name} {}, and by then it had been dequeued more often than it may have been \
              enqueued, which was {}{}",
             out.client(),
             out.ended(),
@@ -136,7 +136,7 @@ fn judge_object<'a>(object: &Object<'a>, options: &Options, findings: &mut Findi
         let never = uses_by_element.iter().all(|(known, uses)| known != element || uses.possible.is_empty());
         let why = if never { "it was never enqueued" } else { "no enqueue of it had begun by then" };
         let (process, ended, rest) = (out.client(), out.ended(), others(unexpected.len(), "element"));
-        let sentence = format!("process {process} dequeued {element}{name} {ended}, but {why}{rest}");
+        let sentence = format!("client {process} dequeued {element}{name} {ended}, but {why}{rest}");
         findings.anomalies.push(anomaly("unexpected-element", [*out], sentence));
     }
 }
@@ -157,7 +157,7 @@ fn lost_element<'a>(
         _ => format!(", and the {taken} dequeues with unknown outcomes cannot have taken all {}", lost.len()),
     };
     let sentence = format!(
-        "process {} had enqueued {element}{} {}, and it was never dequeued, although process {} found the queue empty {}{excuse}{}",
+        "client {} had enqueued {element}{} {}, and it was never dequeued, although client {} found the queue empty {}{excuse}{}",
         enqueue.client(),
         object.name(),
         enqueue.ended(),

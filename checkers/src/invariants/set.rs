@@ -121,7 +121,7 @@ impl<'a> LastRead<'a> {
 
         let Some(&add) = lost.first() else { return };
         let sentence = format!(
-            "process {} had added {} {}, but a later read{name}, by process {} {}, does not show it{}",
+            "client {} had added {} {}, but a later read{name}, by client {} {}, does not show it{}",
             add.client(),
             add.argument(),
             add.ended(),
@@ -151,7 +151,7 @@ impl<'a> LastRead<'a> {
         let Some((element, proof)) = back.first() else { return };
         let Some(remove) = proof.last() else { return };
         let sentence = format!(
-            "process {} had removed {element} {}, but a later read{name}, by process {} {}, shows it{}",
+            "client {} had removed {element} {}, but a later read{name}, by client {} {}, shows it{}",
             remove.client(),
             remove.ended(),
             read.client(),
@@ -273,7 +273,7 @@ pub(super) fn unexpected_element(
 ) -> crate::Anomaly {
     let why = if named { "every add of it failed or began later" } else { "nobody ever added it" };
     let sentence = format!(
-        "process {} found {element} in the set{name} {}, but {why}{}",
+        "client {} found {element} in the set{name} {}, but {why}{}",
         read.client(),
         read.ended(),
         others(all, "element"),
@@ -285,7 +285,7 @@ pub(super) fn unexpected_element(
 pub(super) fn duplicated_element(element: &Value, read: Operation<'_>, name: &str, all: usize) -> crate::Anomaly {
     let (process, ended) = (read.client(), read.ended());
     let rest = others(all, "element");
-    let sentence = format!("process {process} found {element} twice in the set{name} {ended}{rest}");
+    let sentence = format!("client {process} found {element} twice in the set{name} {ended}{rest}");
     anomaly("duplicated-element", [read], sentence)
 }
 

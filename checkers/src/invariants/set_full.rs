@@ -235,7 +235,7 @@ fn report<'a>(object: &Object<'a>, set_reads: &SetReads<'a>, options: &Options, 
     if let Some((trace, (known, absent))) = of(Fate::Lost).find_map(|trace| Some((trace, trace.missed()?))) {
         let known = trace.simplest_proof(known, absent);
         let sentence = format!(
-            "{}, but process {} did not find it {}, nor did any later read{}",
+            "{}, but client {} did not find it {}, nor did any later read{}",
             was_there(trace.adds.element, known, &name),
             absent.client(),
             absent.began(),
@@ -247,7 +247,7 @@ fn report<'a>(object: &Object<'a>, set_reads: &SetReads<'a>, options: &Options, 
     if let (Some((trace, (known, absent), present)), true) = (first, options.linearizable) {
         let known = trace.simplest_proof(known, absent);
         let sentence = format!(
-            "{}, but process {} did not find it {}; process {} did {}{}",
+            "{}, but client {} did not find it {}; client {} did {}{}",
             was_there(trace.adds.element, known, &name),
             absent.client(),
             absent.began(),
@@ -280,5 +280,5 @@ fn with_source(mut anomaly: Anomaly, adds: &Adds<'_>, known: Operation<'_>) -> A
 
 fn was_there(element: &Value, known: Operation<'_>, name: &str) -> String {
     let how = if known.function() == "add" { "had added" } else { "had found" };
-    format!("process {} {how} {element} in the set{name} {}", known.client(), known.ended())
+    format!("client {} {how} {element} in the set{name} {}", known.client(), known.ended())
 }

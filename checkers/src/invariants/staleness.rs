@@ -174,7 +174,7 @@ impl Measured<'_> {
         let (read, versions) = (self.read, counted(self.versions, "version"));
         let time = self.nanoseconds.map_or_else(String::new, |time| format!(" and {:.3} s", time as f64 / 1e9));
         let (process, value) = (read.client(), read.result());
-        format!("process {process} read {value}{} {}, {versions}{time} behind", object.name(), read.began())
+        format!("client {process} read {value}{} {}, {versions}{time} behind", object.name(), read.began())
     }
 
     fn exceeds(&self, options: &Options) -> bool {
@@ -266,7 +266,7 @@ fn report(object: &Object<'_>, worst: &Measured<'_>, versions: u64, findings: &m
     let Some(first) = newer.first().copied() else { return };
     let read = worst.read;
     let sentence = format!(
-        "{}: process {} had completed the first newer write, of {}, {}",
+        "{}: client {} had completed the first newer write, of {}, {}",
         worst.describe(object),
         first.client(),
         first.argument(),

@@ -83,7 +83,7 @@ fn judge_object<'a>(object: &Object<'a>, findings: &mut Findings) {
     judge_missing(object, missing, newest, empty, findings);
     if let Some((message, fetch)) = unexpected.first() {
         let sentence = format!(
-            "process {} fetched {message}{} {}, but no publish of it had begun by then, or each had failed{}",
+            "client {} fetched {message}{} {}, but no publish of it had begun by then, or each had failed{}",
             fetch.client(),
             object.name(),
             fetch.ended(),
@@ -122,15 +122,15 @@ fn judge_missing<'a>(
     let Some(&first) = lost.first() else { return };
     let (evidence, although) = match (passed_by(first), ended_by(first)) {
         (Some((later, fetch)), _) => {
-            (vec![later, fetch], format!("process {} fetched the later message {}", fetch.client(), later.argument()))
+            (vec![later, fetch], format!("client {} fetched the later message {}", fetch.client(), later.argument()))
         }
         (None, Some(empty)) => {
-            (vec![empty], format!("the last fetch of process {} returned nothing {}", empty.client(), empty.ended()))
+            (vec![empty], format!("the last fetch of client {} returned nothing {}", empty.client(), empty.ended()))
         }
         (None, None) => return,
     };
     let sentence = format!(
-        "process {} had published {}{} {}, and it was never fetched, although {although}{}",
+        "client {} had published {}{} {}, and it was never fetched, although {although}{}",
         first.client(),
         first.argument(),
         object.name(),

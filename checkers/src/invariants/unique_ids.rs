@@ -35,7 +35,7 @@ pub(super) fn judge(history: &History) -> Findings {
         findings.count("duplicated", twice.len());
         if let Some((before, again)) = twice.first() {
             let sentence = format!(
-                "process {} was given the id {}{} {}, and process {} {}{}",
+                "client {} was given the id {}{} {}, and client {} {}{}",
                 before.client(),
                 before.result(),
                 object.name(),

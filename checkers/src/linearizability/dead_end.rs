@@ -132,10 +132,10 @@ impl Order<'_> {
 /// The most characters of a value in a sentence. Reports shorten the values further, around their differences.
 pub(super) const MAX_QUOTED: usize = 4_000;
 
-/// `process 2 did increment 1 on key hits and got 2 at 0.060 s`.
+/// `client 2 did increment 1 on key hits and got 2 at 0.060 s`.
 pub(super) fn did(operation: Operation<'_>) -> String {
     if let Some(words) = store_words(operation) {
-        return format!("process {} did `{words:.MAX_QUOTED$}` {}", operation.client(), operation.ended());
+        return format!("client {} did `{words:.MAX_QUOTED$}` {}", operation.client(), operation.ended());
     }
 
     let function = operation.function();
@@ -144,7 +144,7 @@ pub(super) fn did(operation: Operation<'_>) -> String {
         _ => [operation.argument().clone(), operation.result().clone()],
     };
 
-    let mut words = format!("process {} did {function}", operation.client());
+    let mut words = format!("client {} did {function}", operation.client());
     if argument != Value::Nil {
         words += &format!(" {:.MAX_QUOTED$}", argument.to_string());
     }

@@ -85,7 +85,7 @@ impl Words<'_, '_> {
         }
         let Some(writer) = writers.iter().find(real) else {
             let message = match writers[..] {
-                [only] => format!("{did}, although its write by process {} failed", only.client()),
+                [only] => format!("{did}, although its write by client {} failed", only.client()),
                 _ => format!("{did}, although all {} writes of it failed", writers.len()),
             };
             return Some(("aborted-read", message));
@@ -100,7 +100,7 @@ impl Words<'_, '_> {
             let began = writer.began();
             let which = if writers.iter().all(|writer| real(&writer)) { "" } else { " that did not fail" };
             let message = format!(
-                "{did}, although the first write of {shown}{which}, by process {}, began only {began}",
+                "{did}, although the first write of {shown}{which}, by client {}, began only {began}",
                 writer.client()
             );
             ("future-read", message)
@@ -234,16 +234,12 @@ impl Words<'_, '_> {
                 Outcome::Fail => "failed".to_owned(),
                 Outcome::Info => "has an unknown outcome".to_owned(),
             };
-            format!(
-                "the latest write of {value} is #{}, by process {}: it {end}",
-                operation.index(),
-                operation.client()
-            )
+            format!("the latest write of {value} is #{}, by client {}: it {end}", operation.index(), operation.client())
         };
         sources.iter().map(origin).collect()
     }
 
-    /// `process 3 read 4 from key 7 at 1.204 s`.
+    /// `client 3 read 4 from key 7 at 1.204 s`.
     fn did(&self, operation: Operation<'_>) -> String {
         format!("{} {}", self.did_plainly(operation), operation.ended())
     }
@@ -252,20 +248,20 @@ impl Words<'_, '_> {
         let process = operation.client();
         let place = self.place();
         match (operation.function(), operation.argument().as_pair()) {
-            ("read" | "get", _) => format!("process {process} read {} from {place}", operation.result()),
-            ("write" | "put", _) => format!("process {process} wrote {} to {place}", operation.argument()),
+            ("read" | "get", _) => format!("client {process} read {} from {place}", operation.result()),
+            ("write" | "put", _) => format!("client {process} wrote {} to {place}", operation.argument()),
             ("cas", Some((expected, _))) if *operation.result() == Value::Bool(false) => {
-                format!("process {process} was told that {place} does not hold {expected}")
+                format!("client {process} was told that {place} does not hold {expected}")
             }
-            ("cas", Some((expected, new))) => format!("process {process} replaced {expected} by {new} in {place}"),
-            ("txn", _) => format!("process {process} did {}", operation.result()),
-            ("acquire", _) => format!("process {process} acquired {place}"),
-            ("release", _) => format!("process {process} released {place}"),
-            ("dequeue", _) => format!("process {process} dequeued {} from {place}", operation.result()),
+            ("cas", Some((expected, new))) => format!("client {process} replaced {expected} by {new} in {place}"),
+            ("txn", _) => format!("client {process} did {}", operation.result()),
+            ("acquire", _) => format!("client {process} acquired {place}"),
+            ("release", _) => format!("client {process} released {place}"),
+            ("dequeue", _) => format!("client {process} dequeued {} from {place}", operation.result()),
             (function, _) if *operation.argument() == Value::Nil => {
-                format!("process {process} did {function} on {place}")
+                format!("client {process} did {function} on {place}")
             }
-            (function, _) => format!("process {process} did {function} {} on {place}", operation.argument()),
+            (function, _) => format!("client {process} did {function} {} on {place}", operation.argument()),
         }
     }
 
@@ -282,7 +278,7 @@ fn span(operation: Operation<'_>) -> String {
     format!("from {} to {}", operation.beginning(), operation.end())
 }
 
-/// `process 0 had written 2 at 0.026 s`.
+/// `client 0 had written 2 at 0.026 s`.
 pub(crate) fn had_done(operation: Operation<'_>) -> String {
     let done = match (operation.function(), operation.argument().as_pair()) {
         ("cas", Some((expected, _))) if *operation.result() == Value::Bool(false) => format!("not found {expected}"),
@@ -292,7 +288,7 @@ pub(crate) fn had_done(operation: Operation<'_>) -> String {
         ("release", _) => "released it".to_owned(),
         _ => format!("written {}", operation.argument()),
     };
-    format!("process {} had {done} {}", operation.client(), operation.ended())
+    format!("client {} had {done} {}", operation.client(), operation.ended())
 }
 
 fn needed_value(operation: Operation<'_>) -> String {

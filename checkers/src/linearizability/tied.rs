@@ -70,10 +70,7 @@ fn explain(history: &History, blocked: &[OperationId]) -> Anomaly {
 
     Anomaly {
         name: "nonlinearizable",
-        sentence: format!(
-            "{}, but no legal order of the calls at that time keeps the order of each process",
-            did(last)
-        ),
+        sentence: format!("{}, but no legal order of the calls at that time keeps the order of each client", did(last)),
         why: vec!["the longest legal order of the other operations cannot continue with these".to_owned()],
         proof,
         unreduced: true,

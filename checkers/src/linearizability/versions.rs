@@ -56,7 +56,7 @@ pub(super) fn contradiction(history: &History, model: &VersionedRegister) -> Opt
 fn anomaly(name: &'static str, earlier: Seen<'_>, later: Seen<'_>, reason: &str) -> Anomaly {
     let describe = |(operation, Observed { version, value, is_change }): Seen<'_>| {
         let verb = if is_change { "wrote" } else { "read" };
-        format!("process {} {verb} {value} as version {version} {}", operation.client(), operation.ended())
+        format!("client {} {verb} {value} as version {version} {}", operation.client(), operation.ended())
     };
     let key = later.0.key().map(|key| format!("in key {key}, ")).unwrap_or_default();
     let sentence = format!("{key}{}, although {}: {reason}", describe(later), describe(earlier));

@@ -96,8 +96,8 @@ impl Model for OwnedMutex {
     fn describe_in(&self, state: &Self::State, history: &History) -> String {
         let name = |process: u32| history.client_name(process).map_or(Value::Int(process.into()), Value::text);
         let holder = match state.holder {
-            Some((process, 1)) => format!("held by process {}", name(process)),
-            Some((process, times)) => format!("held {times} times by process {}", name(process)),
+            Some((process, 1)) => format!("held by client {}", name(process)),
+            Some((process, times)) => format!("held {times} times by client {}", name(process)),
             None => "free".to_owned(),
         };
         match state.token {

@@ -69,7 +69,7 @@ impl Explainer<'_, '_> {
         match step.kind {
             Kind::Process => {
                 let process = self.history.operation(OperationId(step.from)).client();
-                format!("{from} came before {to} in process {process}")
+                format!("{from} came before {to} in client {process}")
             }
             Kind::RealTime => format!("{from} had completed before {to} began"),
             Kind::WriteWrite => {

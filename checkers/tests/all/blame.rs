@@ -41,7 +41,7 @@ fn the_first_impossible_operation_of_a_register_is_blamed() {
         assert!(definition::is_linearizable(model, &until(&ops, completed - 1)), "{}", shown());
         let subject = anomaly.sentence.split(", ").next().expect("the sentence has a first clause");
         let is_about_it =
-            subject.starts_with(&format!("process {} ", wrong.process())) && subject.ends_with(&wrong.ended());
+            subject.starts_with(&format!("client {} ", wrong.process())) && subject.ends_with(&wrong.ended());
         assert!(is_about_it, "{}", shown());
         invalid += 1;
     }

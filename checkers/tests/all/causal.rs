@@ -96,7 +96,7 @@ fn convergent_only() -> Vec<Op> {
     [writes, reads].concat()
 }
 
-/// A history that is causal but violates monotonic writes: process 2 changes the order of x := 1 and x := 2 after it
+/// A history that is causal but violates monotonic writes: client 2 changes the order of x := 1 and x := 2 after it
 /// knows both.
 fn two_minds() -> Vec<Op> {
     let op = |process, writes, key, value| Op { process, writes, key, value };

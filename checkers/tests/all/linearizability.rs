@@ -278,7 +278,7 @@ fn a_stale_read_is_explained() {
     let verdict = check(&builder.finish(), ModelName::Kv);
     let anomaly = &verdict.anomalies()[0];
     assert_eq!(anomaly.name, "stale-read");
-    assert_eq!(anomaly.sentence, "process 2 read 4 from key 7 at 0.600 s, although process 1 had written 5 at 0.400 s");
+    assert_eq!(anomaly.sentence, "client 2 read 4 from key 7 at 0.600 s, although client 1 had written 5 at 0.400 s");
     assert_eq!(anomaly.proof, [OperationId(1), OperationId(2)]);
     assert_eq!(anomaly.sources, [OperationId(0)]);
 }

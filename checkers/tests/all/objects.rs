@@ -226,7 +226,7 @@ fn planted(model: ModelName, change: impl Fn(&mut Vec<Op>, usize) -> bool) -> Ve
         let verdict = check(shape, &ops);
         assert_eq!(verdict.word(), "invalid", "{model:?}, seed {seed}");
         let anomaly = &verdict.anomalies()[0];
-        assert!(anomaly.sentence.contains("process"), "{}", anomaly.sentence);
+        assert!(anomaly.sentence.contains("client"), "{}", anomaly.sentence);
         found.push((anomaly.name, anomaly.proof.len()));
     }
     found

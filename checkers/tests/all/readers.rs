@@ -134,7 +134,7 @@ fn needs_corpora_elle_test_histories_are_read_except_two_with_concurrent_process
             Err(error) => {
                 refused += 1;
                 assert!(
-                    error.to_string().contains("process 0 invokes txn while its txn (event 0) is still open"),
+                    error.to_string().contains("client 0 invokes txn while its txn (event 0) is still open"),
                     "{error}"
                 );
             }

@@ -29,7 +29,7 @@ fn a_store_that_answers_before_it_syncs_loses_writes_in_a_power_failure() {
     let failure = store(false).out(out.path()).check().expect_err("it answers too early");
     assert!(failure.to_string().contains("linearizable is broken"), "{failure}");
     // The store does not report its answers, so they are derived from its messages.
-    assert!(failure.to_string().contains("n1 answered process"), "{failure}");
+    assert!(failure.to_string().contains("n1 answered client"), "{failure}");
     let words = failure.to_string().split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(words.contains("With a kill in place of the power loss, the run passes"), "{failure}");
     let summary = store(true).seeds(0..20).verify_determinism().check().expect("it holds");

@@ -130,7 +130,7 @@ fn the_proof_has_only_the_calls_that_the_error_needs() {
         false => Ok(()),
     });
     let report = report(counting(Counter::Right, rule).check());
-    assert!(report.contains("too much") && report.matches("answered process").count() == 1, "{report}");
+    assert!(report.contains("too much") && report.matches("answered client").count() == 1, "{report}");
 }
 
 #[test]

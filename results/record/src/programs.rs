@@ -36,7 +36,7 @@ pub struct ProgramFacts {
     /// Present if `replay` or `shrink` has repeated a plan in real time.
     #[serde(skip_serializing_if = "is_default")]
     pub repetitions: Option<Repetitions>,
-    /// Maelstrom's nodes know process 0 as the client with this number, and the next processes by the next numbers.
+    /// Maelstrom's nodes know client 0 as the client with this number, and the next processes by the next numbers.
     #[serde(skip_serializing_if = "is_default")]
     pub first_client: Option<u64>,
 }

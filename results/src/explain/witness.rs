@@ -29,7 +29,7 @@ pub(crate) struct Proof {
     /// The index of the invocation.
     pub index: u64,
     pub process: u32,
-    /// The name that the history has for the process, or `process 3`.
+    /// The name that the history has for the process, or `client 3`.
     pub client: String,
     /// The short name on the client's lane.
     pub client_label: String,
@@ -192,11 +192,11 @@ fn proof(
     }
 }
 
-/// The name of a client in its history, or `process 3`.
+/// The name of a client in its history, or `client 3`.
 pub(crate) fn client_words(history: &History, process: u32) -> String {
     match history.client_name(process) {
         Some(name) => visible(&Value::text(name).to_string()),
-        None => format!("process {process}"),
+        None => format!("client {process}"),
     }
 }
 

@@ -130,7 +130,7 @@ fn identity(record: &RunRecord) -> Vec<Fact> {
     };
     facts.extend(record.has_programs().then(|| Fact::new("processes", repetition(record))));
     if let [Some(first), Some(second)] = [0, 1].map(|process| record.client_id(process)) {
-        facts.push(Fact::new("clients", format!("the nodes know process 0 as {first}, 1 as {second}, and so on")));
+        facts.push(Fact::new("clients", format!("the nodes know client 0 as {first}, 1 as {second}, and so on")));
     }
     facts.extend(record.repetitions().map(|repetitions| Fact::new("plan", repetitions)));
     if let Some(defect) = &record.defect {

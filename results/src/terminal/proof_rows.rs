@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn the_answering_node_moves_to_its_own_line_on_narrow_terminals() {
-        let line = "    A #1     process 0  write 1=931".to_owned();
+        let line = "    A #1     client 0  write 1=931".to_owned();
         let more = "  by n1, leader in term 2";
         assert_eq!(beside(line.clone(), more, None), format!("{line}{more}"));
         assert_eq!(beside(line.clone(), more, Some(80)), format!("{line}{more}"));

@@ -98,14 +98,14 @@ fn the_wrong_read_is_shown_with_the_write_that_it_missed() {
     ]);
     let expected = [
         "0.196 s n1 became leader of term 2",
-        "0.594 s process 101 A write 7=4",
-        "0.622 s process 101 A ok: write 7=4",
+        "0.594 s client 101 A write 7=4",
+        "0.622 s client 101 A ok: write 7=4",
         "0.640 s fault partition n1 | n2 n3 (until 1.400)",
-        "0.871 s process 102 -> n2 B write 7=5",
+        "0.871 s client 102 -> n2 B write 7=5",
         "0.873 s n2 -> n3, -x n1 Copy 7=5",
-        "0.902 s n2 -> process 102 B ok: write 7=5",
-        "1.201 s process 103 -> n1 C read 7",
-        "1.204 s n1 -> process 103 C WRONG ok: read 7=4",
+        "0.902 s n2 -> client 102 B ok: write 7=5",
+        "1.201 s client 103 -> n1 C read 7",
+        "1.204 s n1 -> client 103 C WRONG ok: read 7=4",
         "not shown: 1 message",
     ];
     assert_eq!(lines(&diagram(&fixture, &traffic)), expected);

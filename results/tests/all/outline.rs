@@ -39,7 +39,7 @@ fn a_run_that_was_stored_without_moments_gets_those_of_its_files() {
     for diagram in [None, Some(serde_json::from_value(stored).unwrap())] {
         let text = finding(&fixture, diagram, Depth::Moments);
         assert!(text.contains("a partition cut off n1 from n2 n3, until 1.400 s"), "{text}");
-        assert!(text.contains("n1 answered process 103: key 7 is 4"), "{text}");
+        assert!(text.contains("n1 answered client 103: key 7 is 4"), "{text}");
     }
     assert!(fixture.html().contains("<bdi>n2 became leader of term 3</bdi>"));
 }

@@ -84,7 +84,7 @@ fn the_first_screen_of_a_failure_names_the_cause() {
     );
     for seen in [
         "n1 answered as leader of term 2, although n2 had replaced it at 0.809 s",
-        "although process 102 had completed writing 5 over it at 0.902 s",
+        "although client 102 had completed writing 5 over it at 0.902 s",
         "<b class=\"letter\">A</b>",
         "<b class=\"letter\">C</b>",
         "write 7=5",

@@ -25,7 +25,7 @@ fn a_write_is_never_marked_as_wrong() {
         "shakedown",
     ));
     let stale: Vec<&str> = text.lines().filter(|line| line.contains("WRONG")).collect();
-    assert!(matches!(stale[..], [line] if line.contains("process 103: key 7 is 4")), "{text}");
+    assert!(matches!(stale[..], [line] if line.contains("client 103: key 7 is 4")), "{text}");
 }
 
 #[test]
@@ -40,15 +40,15 @@ fn a_finding_names_the_anomaly_the_operations_and_the_replay_command() {
     );
     let expected = "\
 FAILED  stale read: raft-kv/leader-local is not linearizable
-        process 103 read 4 from key 7 at 1.204 s, although process 102 had
+        client 103 read 4 from key 7 at 1.204 s, although client 102 had
         completed writing 5 over it at 0.902 s and nobody wrote 4 again
 
  1  0.500 s  a fault `clock`: n1 -300 ms, until 2.200 s
- 2  0.622 s  n1 acknowledged to process 101: set key 7 to 4
+ 2  0.622 s  n1 acknowledged to client 101: set key 7 to 4
  3  0.640 s  a partition cut off n1 from n2 n3, until 1.400 s
  4  0.809 s  n2 became leader of term 3
- 5  0.902 s  n2 acknowledged to process 102: set key 7 to 5
- 6  1.204 s  n1 answered process 103: key 7 is 4                         WRONG
+ 5  0.902 s  n2 acknowledged to client 102: set key 7 to 5
+ 6  1.204 s  n1 answered client 103: key 7 is 4                         WRONG
 
 Why     This run is not shrunk, so its faults need not be causes.
 Replay  shakedown replay results/runs/raft-kv-leader-local-kv-4711";

@@ -11,7 +11,7 @@ use crate::explorer::world::{InFlight, Move, World};
 fn name(party: Party) -> String {
     match party {
         Party::Node(node) => format!("n{}", node + 1),
-        Party::Client(client) => format!("process {client}"),
+        Party::Client(client) => format!("client {client}"),
     }
 }
 
@@ -35,7 +35,7 @@ pub(crate) fn describe<E: Explored>(system: &E, mut world: World<E>, moves: &[Mo
                 let Invocation { function, value, .. } =
                     E::Workload::invocation(&E::Workload::resolve(&planned, &Default::default()));
                 let value = if value == Value::Nil { String::new() } else { format!(" {value}") };
-                Some(format!("process {client} asks n{} to {function}{value}", client % world.nodes() + 1))
+                Some(format!("client {client} asks n{} to {function}{value}", client % world.nodes() + 1))
             }
             Move::Hold(at) => Some(format!("{} is delayed", message(&world.in_flight()[usize::from(at)]))),
             Move::Copy(at) => Some(format!("a copy of {} is delayed", message(&world.in_flight()[usize::from(at)]))),
@@ -77,7 +77,7 @@ fn ended(before: &History, after: &History) -> Vec<String> {
     let new = after.operations().filter(|operation| operation.completed() != NEVER && open(operation.id()));
     new.map(|operation| {
         let (function, outcome) = (operation.function(), format!("{:?}", operation.outcome()).to_lowercase());
-        format!("  process {}: {function} ends {outcome}: {}", operation.process(), operation.result())
+        format!("  client {}: {function} ends {outcome}: {}", operation.process(), operation.result())
     })
     .collect()
 }

@@ -41,7 +41,7 @@ fn lone_completions_are_written_without_invocations() {
 
 #[test]
 fn lone_completions_cannot_be_mixed_with_other_events() {
-    let nothing_open = "h:1:1: process 3 completes txn, but has no open operation";
+    let nothing_open = "h:1:1: client 3 completes txn, but has no open operation";
     let invocation = "{:type :invoke, :process 9, :f :txn, :value []}\n";
     assert!(error_of(&format!("{COMPLETIONS}{invocation}")).starts_with(nothing_open));
     assert!(error_of(&format!("{COMPLETIONS}{{:type :ok, :process 9, :f :read}}")).starts_with(nothing_open));

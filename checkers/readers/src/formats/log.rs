@@ -355,7 +355,7 @@ mod tests {
                 "h:2:1: found a line that is not an event: expected `INFO  jepsen.util - PROCESS :TYPE :F VALUE`"
             );
         }
-        assert!(error_of(&format!("{first}{first}")).starts_with("h:2:1: process 0 invokes read while its read"));
+        assert!(error_of(&format!("{first}{first}")).starts_with("h:2:1: client 0 invokes read while its read"));
         assert!(error_of("INFO  jepsen.util - 0\t:invoke\t:read\t[1").starts_with("h:1:39: found the end of the text"));
         assert_eq!(
             error_of("INFO  jepsen.util - 0\t:invoke\t:read\t1 2"),

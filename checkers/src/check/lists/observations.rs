@@ -79,7 +79,7 @@ impl<'h> Observations<'h> {
                 let missing = required.filter(|&&element| !is_shown[element]).map(|&element| &self.elements[element]);
                 if let Some(Element { key, value, writer, .. }) = missing.min_by_key(|element| element.value) {
                     let sentence = format!(
-                        "process {} read list {key} without {value}, although it had seen another append of the same \
+                        "client {} read list {key} without {value}, although it had seen another append of the same \
                          transaction",
                         read.operation.client()
                     );
@@ -145,7 +145,7 @@ impl<'h> Observations<'h> {
         let reader = read.operation.client();
         let key = read.key;
         format!(
-            "process {reader} read {first} before {second} in list {key}, although process {session} {verb} {second} \
+            "client {reader} read {first} before {second} in list {key}, although client {session} {verb} {second} \
              before {first}"
         )
     }

@@ -66,7 +66,7 @@ pub(super) fn violation(history: &History, operations: &[OperationId], words: &W
         more => format!("{more} times"),
     };
     let sentence = format!(
-        "{value} was {taken} from {place} {takes} up to process {process}'s {take} {ended}, although {the_put} it had begun {puts} by then",
+        "{value} was {taken} from {place} {takes} up to client {process}'s {take} {ended}, although {the_put} it had begun {puts} by then",
         value = history.value(value),
         taken = words.taken,
         place = place(words.container, take),

@@ -193,11 +193,11 @@ fn never_put(history: &History, operations: &[OperationId], take: OperationId, w
         .map(|&id| history.operation(id))
         .find(|operation| Some(operation.function_id()) == put && operation.argument_id() == value);
     let why = match failed {
-        Some(failed) => format!("the only {} of it, by process {}, failed", words.put, failed.client()),
+        Some(failed) => format!("the only {} of it, by client {}, failed", words.put, failed.client()),
         None => format!("there had been no {} of it", words.put),
     };
     let sentence = format!(
-        "process {} {} {} from {} {}, although {why}",
+        "client {} {} {} from {} {}, although {why}",
         take.client(),
         words.taken,
         take.result(),
@@ -210,7 +210,7 @@ fn never_put(history: &History, operations: &[OperationId], take: OperationId, w
 fn taken_before_put(history: &History, element: &Element, take: OperationId, words: &Words) -> Violation {
     let (put, take) = (history.operation(element.put), history.operation(take));
     let sentence = format!(
-        "process {} {} {} from {} {}, although the only {} of it, by process {}, began only {}",
+        "client {} {} {} from {} {}, although the only {} of it, by client {}, began only {}",
         take.client(),
         words.taken,
         take.result(),
@@ -232,7 +232,7 @@ fn taken_twice(
 ) -> Violation {
     let (first, second) = (history.operation(first), history.operation(second));
     let sentence = format!(
-        "process {} {} {} from {} {}, and process {} {} it again {}, although there was only one {} of it",
+        "client {} {} {} from {} {}, and client {} {} it again {}, although there was only one {} of it",
         first.client(),
         words.taken,
         first.result(),

@@ -184,11 +184,11 @@ pub(super) fn was_in(history: &History, element: &Element, words: &Words) -> Str
     let put = history.operation(element.put);
     let until = match element.take.map(|take| history.operation(take)) {
         Some(until) => {
-            format!("and nobody began to {} it before process {} did {}", words.take, until.client(), until.began())
+            format!("and nobody began to {} it before client {} did {}", words.take, until.client(), until.began())
         }
         None => format!("and nobody was known to have {} it", words.taken),
     };
-    format!("{}: process {} had completed {} it {}, {until}", put.argument(), put.client(), words.putting, put.ended())
+    format!("{}: client {} had completed {} it {}, {until}", put.argument(), put.client(), words.putting, put.ended())
 }
 
 /// Describes an empty take together with the elements that contradict it.
@@ -200,7 +200,7 @@ pub(super) fn violation(
     words: &Words,
 ) -> Violation {
     let take = history.operation(empty);
-    let found = format!("process {} found {} empty {}", take.client(), place(words.container, take), take.ended());
+    let found = format!("client {} found {} empty {}", take.client(), place(words.container, take), take.ended());
     let (from, to) = (take.invoked(), take.completed());
     let begun = takers.begun_before(to);
     let chain = cover(elements.elements.iter().filter(|element| begun == 0 || !element.stays()), from, to);

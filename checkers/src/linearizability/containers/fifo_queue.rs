@@ -91,8 +91,8 @@ fn overtaken(history: &History, element: &Element, other: &Element) -> Violation
     let (put, later) = (history.operation(element.put), history.operation(other.put));
     let (taken, overtaking) = (operation(element.take), operation(other.take));
     let sentence = format!(
-        "process {} dequeued {} from {} {}, although {} was ahead of it: process {} had completed enqueueing {} {}, before process {} \
-         began enqueueing {} {}, and nobody began to dequeue {} before process {} did so {}",
+        "client {} dequeued {} from {} {}, although {} was ahead of it: client {} had completed enqueueing {} {}, before client {} \
+         began enqueueing {} {}, and nobody began to dequeue {} before client {} did so {}",
         overtaking.client(),
         overtaking.result(),
         place("queue", overtaking),
@@ -134,8 +134,8 @@ fn lost(history: &History, pairs: &[(&Element, &Element)], takes: usize) -> Viol
                 ),
             };
             format!(
-                "process {} dequeued {} from {} {}, although {} was ahead of it and had not been dequeued: process {} had completed \
-                 enqueueing {} {}, before process {} began enqueueing {} {}{rest}",
+                "client {} dequeued {} from {} {}, although {} was ahead of it and had not been dequeued: client {} had completed \
+                 enqueueing {} {}, before client {} began enqueueing {} {}{rest}",
                 overtaking.client(),
                 overtaking.result(),
                 place("queue", overtaking),

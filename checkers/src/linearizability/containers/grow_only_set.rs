@@ -187,14 +187,14 @@ impl GrowOnlySet<'_> {
         let add = self.history.operation(element.first_completed);
         let later = self.history.operation(later);
         let mut operations = vec![add.id(), later.id()];
-        let completed = format!("process {} had added {} {}", add.client(), add.argument(), add.ended());
+        let completed = format!("client {} had added {} {}", add.client(), add.argument(), add.ended());
         let sentence = match adds {
             None => format!("{}, although {completed}", self.did_not_read(later, element)),
             Some(at) => {
                 let read = groups[self.elements[at as usize].group as usize][0];
                 operations.push(read);
                 format!(
-                    "{}, although it has {}, and {completed}, before process {} began adding {} {}",
+                    "{}, although it has {}, and {completed}, before client {} began adding {} {}",
                     self.did_not_read(self.history.operation(read), element),
                     later.argument(),
                     later.client(),
@@ -215,7 +215,7 @@ impl GrowOnlySet<'_> {
         let place = place("set", read);
         if adds.is_some() {
             let sentence = format!(
-                "process {} read {} in {place} {}, although the first add of it, by process {}, began only {}",
+                "client {} read {} in {place} {}, although the first add of it, by client {}, began only {}",
                 read.client(),
                 later.argument(),
                 read.ended(),
@@ -225,7 +225,7 @@ impl GrowOnlySet<'_> {
             return Violation { units, name: "read-before-added", sentence };
         }
         let sentence = format!(
-            "process {} read {} in {place} {}, although process {} had read {} there {}, before that read began {}, and elements are \
+            "client {} read {} in {place} {}, although client {} had read {} there {}, before that read began {}, and elements are \
              never removed",
             later.client(),
             counted(count(later), "element"),
@@ -240,7 +240,7 @@ impl GrowOnlySet<'_> {
 
     fn did_not_read(&self, read: Operation<'_>, element: &Element) -> String {
         let value = self.history.value(element.value);
-        format!("process {} did not read {value} in {} {}", read.client(), place("set", read), read.ended())
+        format!("client {} did not read {value} in {} {}", read.client(), place("set", read), read.ended())
     }
 
     fn never_added(&self, read: OperationId, value: &Value, operations: &[OperationId]) -> Violation {
@@ -250,22 +250,18 @@ impl GrowOnlySet<'_> {
             .map(|&id| self.history.operation(id))
             .find(|operation| operation.function() == "add" && operation.argument() == value);
         let why = match failed {
-            Some(add) => format!("the only add of it, by process {}, failed", add.client()),
+            Some(add) => format!("the only add of it, by client {}, failed", add.client()),
             None => "nobody ever added it".to_owned(),
         };
-        let sentence = format!(
-            "process {} read {value} in {} {}, although {why}",
-            read.client(),
-            place("set", read),
-            read.ended()
-        );
+        let sentence =
+            format!("client {} read {value} in {} {}, although {why}", read.client(), place("set", read), read.ended());
         Violation { units: vec![vec![read.id()]], name: "never-added", sentence }
     }
 
     fn duplicate(&self, read: OperationId, at: u32) -> Violation {
         let (read, element) = (self.history.operation(read), &self.elements[at as usize]);
         let sentence = format!(
-            "process {} read {} twice in {} {}, although a set has each element once",
+            "client {} read {} twice in {} {}, although a set has each element once",
             read.client(),
             self.history.value(element.value),
             place("set", read),
@@ -281,7 +277,7 @@ impl GrowOnlySet<'_> {
         let only_larger = &self.elements[only_larger as usize];
         let name_of = |element: &Element| self.history.value(element.value).to_string();
         let sentence = format!(
-            "process {} read {} but not {} in {} {}, and process {} read {} but not {} {}: they saw these two added in different orders",
+            "client {} read {} but not {} in {} {}, and client {} read {} but not {} {}: they saw these two added in different orders",
             smaller.client(),
             only_smaller.map(name_of).unwrap_or_default(),
             name_of(only_larger),

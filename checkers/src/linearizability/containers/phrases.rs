@@ -50,7 +50,7 @@ fn line(operation: Operation<'_>) -> String {
     };
     let end = if operation.completed() == NEVER { String::new() } else { format!(", ended {}", operation.ended()) };
     format!(
-        "#{}: process {}: {}{argument}{answer}; began {}{end}",
+        "#{}: client {}: {}{argument}{answer}; began {}{end}",
         operation.index(),
         operation.client(),
         operation.function(),

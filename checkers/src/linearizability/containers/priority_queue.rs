@@ -135,12 +135,12 @@ fn out_of_order(history: &History, smaller: &[Element], element: &Element, words
     let since = if from == element.take_invoked {
         format!("since that {} began", words.take)
     } else {
-        format!("since process {} began {} it {}", put.client(), words.putting, put.began())
+        format!("since client {} began {} it {}", put.client(), words.putting, put.began())
     };
     let reasons: Vec<String> = before.iter().take(3).map(|element| was_in(history, element, words)).collect();
     let more = if before.len() > 3 { format!("; and {} more", before.len() - 3) } else { String::new() };
     let sentence = format!(
-        "process {} {} {} from {} {}, although it always contained a {} element {since}: {}{more}",
+        "client {} {} {} from {} {}, although it always contained a {} element {since}: {}{more}",
         take.client(),
         words.taken,
         history.value(element.value),

@@ -169,7 +169,7 @@ fn explain(
         return anomaly;
     }
     let last = proof.iter().map(|&id| history.operation(id)).find(|operation| operation.completed() == until);
-    let last = last.map(|last| format!(" up to process {}'s {} {}", last.client(), last.function(), last.ended()));
+    let last = last.map(|last| format!(" up to client {}'s {} {}", last.client(), last.function(), last.ended()));
     let mut values: Vec<_> = proof.iter().map(|&id| kind(history, id)).collect();
     values.sort_unstable_by_key(|kind| match kind {
         Kind::Put(value) | Kind::Take(value) => value.0,

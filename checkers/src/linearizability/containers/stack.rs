@@ -188,7 +188,7 @@ fn lifo_violation(history: &History, component: &[&Element]) -> Violation {
             let pop = history.operation(below.take.unwrap_or(below.put));
             let until = match above.take.map(|take| history.operation(take)) {
                 Some(take) => format!(
-                    "nobody began to pop {} before process {} did so {}",
+                    "nobody began to pop {} before client {} did so {}",
                     above_name(history, above),
                     take.client(),
                     take.began()
@@ -196,7 +196,7 @@ fn lifo_violation(history: &History, component: &[&Element]) -> Violation {
                 None => format!("nobody was known to have popped {}", above_name(history, above)),
             };
             format!(
-                "process {} popped {} from {} {}, although {} was on top of it: process {} had completed pushing {} {}, before process {} \
+                "client {} popped {} from {} {}, although {} was on top of it: client {} had completed pushing {} {}, before client {} \
                  began pushing {} {}, and {until}",
                 pop.client(),
                 push.argument(),

@@ -86,7 +86,7 @@ impl<'a> Words<'a, '_> {
         });
         if let Some(failed) = failed {
             let message = format!(
-                "{got}, which contains {}, although process {} had failed to {} it",
+                "{got}, which contains {}, although client {} had failed to {} it",
                 quoted(super::text_of(failed.argument())),
                 failed.client(),
                 failed.function(),
@@ -114,7 +114,7 @@ impl<'a> Words<'a, '_> {
     fn repeated_text(&self, get: u32, change: u32) -> Description {
         let once = self.change(change);
         let message = format!(
-            "{}, which contains {} twice, although it was {} only once, by process {}",
+            "{}, which contains {} twice, although it was {} only once, by client {}",
             self.got(self.get(get)),
             self.text(once),
             participle(once),
@@ -159,7 +159,7 @@ impl<'a> Words<'a, '_> {
         let sources: Vec<OperationId> = suspects.iter().copied().filter(|&id| id != get).collect();
         if early.id() == get {
             let message = format!(
-                "{got}, although process {} began {} {} only {}",
+                "{got}, although client {} began {} {} only {}",
                 late.client(),
                 gerund(late),
                 self.text(late),
@@ -171,7 +171,7 @@ impl<'a> Words<'a, '_> {
             return None;
         }
         let message = format!(
-            "{got}, in which {} comes before {}, although process {} had completed {} the latter {} before process {} began {} the former {}",
+            "{got}, in which {} comes before {}, although client {} had completed {} the latter {} before client {} began {} the former {}",
             self.text(late),
             self.text(early),
             early.client(),
@@ -189,7 +189,7 @@ impl<'a> Words<'a, '_> {
         let [get, change] = [get, change].map(|id| self.operation(id));
         (change.completed() < get.invoked()).then(|| {
             let message = format!(
-                "{}, although process {} had completed {} {} {}, and no later put explains it",
+                "{}, although client {} had completed {} {} {}, and no later put explains it",
                 self.got(get),
                 change.client(),
                 gerund(change),
@@ -207,7 +207,7 @@ impl<'a> Words<'a, '_> {
         let [long, short] = [early, late].map(|get| super::text_of(get.result()));
         (early.completed() < late.invoked() && long.starts_with(short) && long.len() > short.len()).then(|| {
             let message = format!(
-                "{}, although process {} had got {}, which extends it, {}",
+                "{}, although client {} had got {}, which extends it, {}",
                 self.got(late),
                 early.client(),
                 quoted(long),
@@ -257,13 +257,13 @@ impl<'a> Words<'a, '_> {
             "get" => format!("got {}", quoted(super::text_of(operation.result()))),
             _ => format!("{} {}", participle(operation), self.text(operation)),
         };
-        format!("#{}: process {} {did}, from {from}{end}", operation.index(), operation.client())
+        format!("#{}: client {} {did}, from {from}{end}", operation.index(), operation.client())
     }
 
-    /// `process 3 got "x 4 17 y" from key 7 at 1.204 s`.
+    /// `client 3 got "x 4 17 y" from key 7 at 1.204 s`.
     fn got(&self, get: Operation<'_>) -> String {
         format!(
-            "process {} got {} from {} {}",
+            "client {} got {} from {} {}",
             get.client(),
             quoted(super::text_of(get.result())),
             self.place(),
@@ -276,7 +276,7 @@ impl<'a> Words<'a, '_> {
             return self.got(operation);
         }
         format!(
-            "process {} {} {} {}",
+            "client {} {} {} {}",
             operation.client(),
             participle(operation),
             self.text(operation),

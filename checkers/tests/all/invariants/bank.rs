@@ -82,8 +82,8 @@ fn wrong_totals_are_explained() {
     let reads: [&[_]; 4] = [&[(0, 5), (1, 5)], &[(0, 4), (1, 5)], &[(0, 5), (1, 5)], &[(0, 15), (1, 5)]];
     let (name, sentence) = &told(&reads, &Options::default())[0];
     assert_eq!(*name, "wrong-total");
-    let expected = "process 1 read the accounts at tick 30, and they held 9 together, 1 less than process 0 found at tick 10; the same \
-                    is true of 1 more read; the largest difference is that of process 3 at tick 70: 20 together, 10 more";
+    let expected = "client 1 read the accounts at tick 30, and they held 9 together, 1 less than client 0 found at tick 10; the same \
+                    is true of 1 more read; the largest difference is that of client 3 at tick 70: 20 together, 10 more";
     assert_eq!(sentence, expected);
     let given = &told(&reads[..2], &Options { total: Some(9), ..Options::default() })[0].1;
     assert!(given.ends_with("they held 10 together, 1 more than the expected 9"), "{given}");
@@ -106,7 +106,7 @@ fn empty_accounts_may_be_missing_if_none_is_ever_shown() {
     let empty: [&[_]; 4] = [reads[0], reads[1], reads[2], &[(0, 0), (1, 10)]];
     let (name, sentence) = &told(&empty, &Options::default())[0];
     assert_eq!(*name, "different-accounts");
-    assert!(sentence.contains("account 1 was missing, where process 3 found it"), "{sentence}");
+    assert!(sentence.contains("account 1 was missing, where client 3 found it"), "{sentence}");
     let given = Options { accounts: Some(vec![number(0), number(1)]), ..Options::default() };
     assert_eq!(told(&reads, &given)[0].0, "different-accounts");
 }

@@ -82,7 +82,7 @@ fn an_element_needs_those_that_its_writer_had_read() {
     };
 
     assert_eq!(missing_cause(1, &[2]), Some(("writes-follow-reads", 4)));
-    assert_eq!(missing_cause(3, &[2]), None, "process 3 had read nothing");
+    assert_eq!(missing_cause(3, &[2]), None, "client 3 had read nothing");
     assert_eq!(missing_cause(1, &[1, 2]), None);
     assert_eq!(missing_cause(1, &[]), None);
 }

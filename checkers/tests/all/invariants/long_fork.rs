@@ -75,7 +75,7 @@ fn a_fork_of_three_reads_is_found() {
     let verdict = invariants::check(&history, Invariant::LongFork, &Options::default()).expect("it fits");
     let [fork] = verdict.anomalies() else { panic!("{verdict:?}") };
     assert_eq!(fork.proof.iter().map(|id| id.0).collect::<Vec<_>>(), [0, 2, 3]);
-    let sentence = "process 0 saw the write to key 0 at tick 10 but not the one to key 1, and process 2 saw the write to key 1 at tick 50 but \
-                    not the one to key 2, and process 3 saw the write to key 2 at tick 70 but not the one to key 0";
+    let sentence = "client 0 saw the write to key 0 at tick 10 but not the one to key 1, and client 2 saw the write to key 1 at tick 50 but \
+                    not the one to key 2, and client 3 saw the write to key 2 at tick 70 but not the one to key 0";
     assert_eq!(fork.sentence, sentence);
 }

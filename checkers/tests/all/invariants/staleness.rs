@@ -81,7 +81,7 @@ fn a_read_beyond_both_limits_is_reported_once() {
     let options = Options { max_versions: Some(0), max_nanoseconds: Some(0), ..Options::default() };
     let report = invariants::judge(&sequence(&ops), Invariant::Staleness, &options).expect("it fits");
     let [stale] = report.verdict.anomalies() else { panic!("{report:?}") };
-    let sentence = "process 2 read 1 at tick 40, 1 version and 0.000 s behind: process 1 had completed the first newer write, of 2, at tick 30";
+    let sentence = "client 2 read 1 at tick 40, 1 version and 0.000 s behind: client 1 had completed the first newer write, of 2, at tick 30";
     assert_eq!(stale.sentence, sentence);
     let names: Vec<&str> = report.figures.iter().map(|(name, _)| *name).collect();
     let expected = [

@@ -39,7 +39,7 @@ pub(super) fn of_one_history(recordings: &[Recording]) -> Option<String> {
         });
     is_one.then(|| {
         format!(
-            "these {} files look like one history: their times overlap, and each process is in one file only. Each file was judged \
+            "these {} files look like one history: their times overlap, and each client is in one file only. Each file was judged \
              separately; --join judges them together",
             recordings.len()
         )

@@ -116,7 +116,7 @@ fn without_numbers(sentence: &str, history: &History) -> String {
             text = text.replace(&place, "");
         }
         if let Some(operation) = history.operations().find(|operation| operation.index() == number) {
-            text = text.replace(&format!("operation {number}"), &format!("process {}", operation.process()));
+            text = text.replace(&format!("operation {number}"), &format!("client {}", operation.process()));
         }
     }
     text

@@ -35,7 +35,7 @@ pub(super) fn draw(history: &History) -> Vec<String> {
         }
         line
     };
-    std::iter::once("process".to_owned()).chain(processes.iter().map(line)).collect()
+    std::iter::once("client".to_owned()).chain(processes.iter().map(line)).collect()
 }
 
 /// Returns the column of each event: as far left as the labels allow.

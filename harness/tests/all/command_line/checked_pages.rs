@@ -95,7 +95,7 @@ fn clients_have_the_names_of_the_file() {
 
     assert!(terminal.contains("payments-worker-7") && page.contains("<bdi>payments-worker-8</bdi>"), "{terminal}");
     for output in [&terminal, page.split("<script").next().unwrap()] {
-        assert!(!output.contains("process 0") && !output.contains("process 1"), "{terminal}");
+        assert!(!output.contains("client 0") && !output.contains("client 1"), "{terminal}");
     }
     let lanes = texts(&page, "<text class=\"lane strong\"");
     assert!(lanes.iter().any(|lane| lane.ends_with("-8")), "{lanes:?}");

@@ -21,7 +21,7 @@ fn the_exit_status_of_a_check_matches_its_verdict() {
     assert_eq!(output.status.code(), Some(1));
     let stdout = text(&output.stdout);
     assert!(stdout.starts_with("good: valid\n") && stdout.contains("\nbad: invalid\n"), "{stdout}");
-    assert!(stdout.contains("process 1 read nil from the object at event 3, although process 0 had written 1"));
+    assert!(stdout.contains("client 1 read nil from the object at event 3, although client 0 had written 1"));
 
     let output = shakedown(folder.path(), &["check", "--format", "json", "bad"]);
     let line: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();

@@ -144,7 +144,7 @@ fn a_proof_does_not_rest_on_a_guessed_result() {
         r#""op":"put","key":"x","value":"c""#,
         r#""op":"get","key":"x","result":"b""#,
     ]);
-    assert_says(&file, &[], 1, "process 3 did get");
+    assert_says(&file, &[], 1, "client 3 did get");
 }
 
 #[test]

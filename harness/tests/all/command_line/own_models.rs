@@ -106,7 +106,7 @@ fn a_reduced_history_shows_the_violation_in_both_formats() {
 #[test]
 fn the_program_decides_each_step() {
     assert_says("", "0101", 0, &["flips: valid"]);
-    assert_says("", "0110", 1, &["process 3 did call flip and got 1", "leaves a switch"]);
+    assert_says("", "0110", 1, &["client 3 did call flip and got 1", "leaves a switch"]);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 //! ```text
 //!   0.300 s  fault            partition n2 | the others (until 0.677)
 //!   0.310 s  n2 -x n1 n3      Append term=1 (lost, ×34 until 0.670)
-//!   0.676 s  n2 -> process 3  B WRONG ok: read 1=nil
+//!   0.676 s  n2 -> client 3  B WRONG ok: read 1=nil
 //! ```
 
 use super::view::{View, columns, fitted};

@@ -33,7 +33,7 @@ pub(crate) enum Actor<'a> {
 impl Actor<'_> {
     pub(crate) fn name(self) -> String {
         match self {
-            Actor::Client(process) => format!("process {process}"),
+            Actor::Client(process) => format!("client {process}"),
             Actor::Machine(name) => name.to_owned(),
         }
     }

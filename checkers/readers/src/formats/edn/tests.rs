@@ -175,7 +175,7 @@ fn errors_name_the_problem_and_its_place() {
         ("[{:process 0 :type :invoke :f :x}] {}", "h:1:36: found a map after the end of the history"),
         ("({:process 0 :type :invoke :f :x}]", "h:1:34: found `]`, which closes nothing here: expected `)`"),
         ("{:process 0 :type :invoke :f :x} #_", "h:1:36: found the end of the text: expected an EDN value"),
-        ("{:process 0 :type :ok :f :x}", "h:1:1: process 0 completes x, but has no open operation"),
+        ("{:process 0 :type :ok :f :x}", "h:1:1: client 0 completes x, but has no open operation"),
     ] {
         assert!(error_of(edn).starts_with(error), "{edn} gave {}", error_of(edn));
     }

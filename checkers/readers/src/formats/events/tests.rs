@@ -93,9 +93,9 @@ fn errors_name_the_problem_and_its_place() {
 #[test]
 fn a_broken_rule_is_reported_at_its_event() {
     let ok = r#"{"process":0,"type":"ok","f":"read"}"#;
-    assert!(error_of(&format!("\n  {ok}\n")).starts_with("h:2:3: process 0 completes read, but has no open operation"));
+    assert!(error_of(&format!("\n  {ok}\n")).starts_with("h:2:3: client 0 completes read, but has no open operation"));
     let error = error_of(&format!("[\n{ok}]"));
-    assert!(error.starts_with("h:2:1: process 0 completes read, but has no open operation"), "{error}");
+    assert!(error.starts_with("h:2:1: client 0 completes read, but has no open operation"), "{error}");
 }
 
 #[test]

@@ -171,7 +171,7 @@ fn damaged_headers_are_reported_with_file_and_byte() {
 #[test]
 fn errors_before_the_damage_are_reported_first() {
     let whole = gzip(&(EVENT.repeat(2) + &EVENT.replace('0', "1").repeat(1000)));
-    assert!(error_of(&whole[..whole.len() - 9]).starts_with("h:2:1: process 0 invokes read while"));
+    assert!(error_of(&whole[..whole.len() - 9]).starts_with("h:2:1: client 0 invokes read while"));
 }
 
 #[test]

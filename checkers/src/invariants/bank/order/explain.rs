@@ -83,7 +83,7 @@ impl Contradiction<'_> {
 
         let why = match (missed, self.witness) {
             (Some(Step { operation, .. }), _) => format!(
-                "the transfer {} is missing, which process {} had completed {}",
+                "the transfer {} is missing, which client {} had completed {}",
                 operation.argument(),
                 operation.client(),
                 operation.ended()
@@ -137,5 +137,5 @@ fn has_no_order(steps: &[Step<'_>], opening: Option<u128>) -> bool {
 }
 
 fn found(read: Operation<'_>, name: &str) -> String {
-    format!("process {} found {} in the accounts{name} {}", read.client(), read.result(), read.ended())
+    format!("client {} found {} in the accounts{name} {}", read.client(), read.result(), read.ended())
 }

@@ -45,7 +45,7 @@ fn of_results(ours: Operation<'_>, theirs: Operation<'_>) -> Option<Difference> 
     let [failing, passing] = [ours, theirs].map(|one| action(one.completed_at().unwrap_or(0), operations::words(one)));
     let are_answered = ours.outcome() == Outcome::Ok && theirs.outcome() == Outcome::Ok;
     (are_answered && failing.words != passing.words)
-        .then(|| difference(format!("process {}", ours.process()), failing, passing))
+        .then(|| difference(format!("client {}", ours.process()), failing, passing))
 }
 
 fn difference(node: String, failing: Action, passing: Action) -> Difference {

@@ -59,7 +59,7 @@ fn node_of(operation: Operation<'_>, target: &Target) -> String {
         Target::MaelstromNodes { clients, nodes } => {
             nodes[operation.process() as usize % clients % nodes.len()].clone()
         }
-        Target::Servers => format!("the node that process {} asked", operation.process()),
+        Target::Servers => format!("the node that client {} asked", operation.process()),
     }
 }
 

@@ -62,7 +62,7 @@ fn proofs_show_the_failed_write_that_was_read() {
 #[test]
 fn the_proof_for_a_store_shows_the_refused_write_that_was_read() {
     let (_, output) = check_rows("0,put,k,a,not-applied,1,2 1,get,k,a,ok,3,4", &["--model", "store"]);
-    assert!(output.contains("the put #0 of process 0 would explain #2"), "{output}");
+    assert!(output.contains("the put #0 of client 0 would explain #2"), "{output}");
 }
 
 #[test]

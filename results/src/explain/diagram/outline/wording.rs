@@ -126,8 +126,8 @@ fn operation_sentence(scene: &Scene<'_>, proof: &Proof, item: &Item<'_>) -> Stri
     let Some(operation) = scene.operations.get(&proof.index) else { return proof.words.clone() };
     let phrase = scene.phrase(*operation);
     let client = match scene.is_numbered {
-        true => format!("process {} (#{})", proof.process, proof.index),
-        false => format!("process {}", proof.process),
+        true => format!("client {} (#{})", proof.process, proof.index),
+        false => format!("client {}", proof.process),
     };
     // The moment has the time of the answer's arrival, at which its node may be down.
     let struck_since = |sent: u64| {

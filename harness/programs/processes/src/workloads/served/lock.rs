@@ -152,7 +152,7 @@ fn exclusive(history: &History) -> Verdict {
         if next.from_ns < held.to_ns {
             let [from, to, at] = [held.from_ns, held.to_ns, next.from_ns].map(|time| time as f64 / 1e9);
             let sentence = format!(
-                "process {} got the lock at {at:.3} s, while process {} held it from {from:.3} s to {to:.3} s",
+                "client {} got the lock at {at:.3} s, while client {} held it from {from:.3} s to {to:.3} s",
                 second.process(),
                 first.process()
             );
@@ -186,7 +186,7 @@ fn tokens_grow(history: &History) -> Verdict {
             _ => continue,
         };
         let got = |(hold, tenure): &(Operation<'_>, Tenure)| {
-            format!("process {} got the token {}", hold.process(), tenure.token.unwrap_or_default())
+            format!("client {} got the token {}", hold.process(), tenure.token.unwrap_or_default())
         };
         return violation("stale-token", [earlier.0, later.0], format!("{} after {}", got(later), got(earlier)));
     }
