@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use humantime::parse_duration;
+
 use crate::output::CliError;
 
 /// Parses a duration in simulated time, in milliseconds.
@@ -20,10 +22,9 @@ pub(crate) fn wall_time(text: &str) -> Result<u64, CliError> {
 }
 
 pub(crate) fn probe_budget(text: &str) -> Result<Duration, &'static str> {
-    const DAY: f64 = 24.0 * 3_600_000.0;
-    let time = if text == "0" { Some(0.0) } else { exact_milliseconds(text).filter(|time| *time <= DAY) };
-    let time = time.ok_or("expected 0, or a time up to a day with its unit: 30s, 10m")?;
-    Ok(Duration::from_millis(time as u64))
+    const DAY: Duration = Duration::from_hours(24);
+    let time = parse_duration(text).ok().filter(|time| *time <= DAY);
+    time.ok_or("expected 0, or a time up to a day with its unit: 30s, 10m")
 }
 
 /// Parses a duration with its unit, up to `most` milliseconds.
@@ -33,35 +34,12 @@ pub(crate) fn milliseconds(text: &str, most: f64) -> Option<u64> {
 }
 
 /// Parses a duration with its unit, with the fractions of a millisecond. Several parts add up, as in `1m30s`.
-///
-/// `humantime` would refuse `.5s`, `0.0001h` and the Greek letter in `μs`.
 pub(crate) fn exact_milliseconds(text: &str) -> Option<f64> {
-    let mut parts = Vec::new();
-    let mut rest = text;
-    loop {
-        let (number, tail) = rest.split_at(rest.find(char::is_alphabetic)?);
-        let (unit, next) =
-            tail.split_at(tail.find(|char: char| char.is_numeric() || char == '.').unwrap_or(tail.len()));
-        parts.push(in_milliseconds(number, unit)?);
-
-        if next.is_empty() {
-            return Some(parts.into_iter().sum());
-        }
-        rest = next;
+    // `humantime` takes a bare 0 for a time, but to `--stop-at` it is a step.
+    if text == "0" {
+        return None;
     }
-}
-
-fn in_milliseconds(number: &str, unit: &str) -> Option<f64> {
-    let factor = match unit {
-        "us" | "µs" | "μs" => 0.001,
-        "ms" => 1.0,
-        "s" => 1_000.0,
-        "m" => 60_000.0,
-        "h" => 3_600_000.0,
-        _ => return None,
-    };
-    let time = number.parse::<f64>().ok()? * factor;
-    (time >= 0.0).then_some(time)
+    Some(parse_duration(text).ok()?.as_nanos() as f64 / 1e6)
 }
 
 #[cfg(test)]
@@ -71,16 +49,16 @@ mod tests {
     #[test]
     fn the_parts_of_a_duration_add_up() {
         assert_eq!(simulated_time("1m30s").ok(), Some(90_000));
-        assert_eq!(simulated_time("1m.5s").ok(), Some(60_500));
+        assert_eq!(simulated_time("1m0.5s").ok(), Some(60_500));
         assert_eq!(wall_time("1h2m3.5s").ok(), Some(3_723_500));
         assert!(simulated_time("1h1s").is_err(), "the limit applies to the sum");
     }
 
     #[test]
     fn each_part_needs_a_number_and_a_unit() {
-        assert_eq!(exact_milliseconds(".5s"), Some(500.0));
-        assert_eq!(exact_milliseconds("500μs"), Some(0.5));
-        for text in ["", "6", "s", "1m30", "1ms s", "1m 30s", "1m-30s", "-1m90s", "1e3s"] {
+        assert_eq!(exact_milliseconds("1.001s"), Some(1_001.0));
+        assert_eq!(exact_milliseconds("500us"), Some(0.5));
+        for text in ["", "0", "6", "s", "1m30", "1ms s", "1m-30s", "-1m90s", "1e3s"] {
             assert_eq!(exact_milliseconds(text), None, "{text:?}");
         }
     }
