@@ -4,26 +4,26 @@ use std::fs;
 use std::path::Path;
 
 use bytesize::ByteSize;
+use procfs_core::process::{LimitValue, Limits};
+use procfs_core::{FromRead, ProcessCGroups};
 
 /// Half of the memory that this process may use. Respects the limits of control groups, as set by Slurm, systemd and
 /// containers, and those of `ulimit`. Returns 2 GiB if the size is unknown.
 pub(super) fn usual() -> ByteSize {
     let Some(installed) = installed() else { return ByteSize::gib(2) };
-    let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    let group = least_limit(&groups, Path::new("/sys/fs/cgroup")).unwrap_or(u64::MAX);
-    let own = least_own_limit(&fs::read_to_string("/proc/self/limits").unwrap_or_default()).unwrap_or(u64::MAX);
+    let groups = ProcessCGroups::from_file("/proc/self/cgroup").ok();
+    let group = groups.and_then(|groups| least_limit(&groups, Path::new("/sys/fs/cgroup"))).unwrap_or(u64::MAX);
+    let own = least_own_limit().unwrap_or(u64::MAX);
 
     // `ulimit` also counts the address space that growing tables and the allocator only reserve.
     ByteSize(installed.min(group).min(own / 4) / 2)
 }
 
-/// The lower of the limits of `ulimit -v` and `ulimit -d`. `limits` is the content of `/proc/self/limits`.
-fn least_own_limit(limits: &str) -> Option<u64> {
-    let soft = |line: &str| {
-        let values = line.strip_prefix("Max address space").or_else(|| line.strip_prefix("Max data size"))?;
-        values.split_whitespace().next()?.parse::<u64>().ok()
-    };
-    limits.lines().filter_map(soft).min()
+/// The lower of the limits of `ulimit -v` and `ulimit -d`.
+fn least_own_limit() -> Option<u64> {
+    let limits = Limits::from_file("/proc/self/limits").ok()?;
+    let soft = [limits.max_address_space.soft_limit, limits.max_data_size.soft_limit];
+    soft.into_iter().filter_map(|limit| if let LimitValue::Value(bytes) = limit { Some(bytes) } else { None }).min()
 }
 
 /// The memory of the machine in bytes. sysinfo would also read the statistics of all processors.
@@ -43,28 +43,20 @@ fn installed() -> Option<u64> {
     Some(system.total_memory())
 }
 
-/// The lowest memory limit of a process's control groups and their ancestors. `groups` is the content of
-/// `/proc/self/cgroup`, with a line for each hierarchy: `0::/user.slice/job` for version 2, `4:memory:/slurm/job` for
-/// version 1.
-fn least_limit(groups: &str, root: &Path) -> Option<u64> {
-    let limits = groups.lines().flat_map(|line| {
-        let mut parts = line.splitn(3, ':').skip(1);
-        let (controllers, path) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
-        let (hierarchies, file) = match controllers {
-            "" => (vec![root.to_owned(), root.join("unified")], "memory.max"),
-            _ if controllers.split(',').any(|name| name == "memory") => {
-                (vec![root.join("memory")], "memory.limit_in_bytes")
-            }
-            _ => (Vec::new(), ""),
-        };
+/// The lowest memory limit of a process's control groups and their ancestors. Version 2 names no controllers.
+fn least_limit(groups: &ProcessCGroups, root: &Path) -> Option<u64> {
+    let mut files = Vec::new();
+    for group in groups {
         // In a container, the path may be valid only on the host. Then only the root is visible.
-        let path = path.trim_start_matches('/').to_owned();
-        hierarchies.into_iter().flat_map(move |hierarchy| {
-            let groups: Vec<_> = Path::new(&path).ancestors().map(|group| hierarchy.join(group).join(file)).collect();
-            groups.into_iter().filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok())
-        })
-    });
-    limits.min()
+        for path in Path::new(group.pathname.trim_start_matches('/')).ancestors() {
+            if group.controllers.is_empty() {
+                files.extend([root, &root.join("unified")].map(|mount| mount.join(path).join("memory.max")));
+            } else if group.controllers.iter().any(|name| name == "memory") {
+                files.push(root.join("memory").join(path).join("memory.limit_in_bytes"));
+            }
+        }
+    }
+    files.iter().filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok()).min()
 }
 
 #[cfg(test)]
@@ -74,13 +66,6 @@ mod tests {
     #[test]
     fn the_memory_of_this_machine_is_known() {
         assert!(installed().is_some_and(|bytes| (1 << 28..1 << 46).contains(&bytes)), "{:?}", installed());
-    }
-
-    #[test]
-    fn a_limit_of_the_address_space_applies() {
-        let limits = "Max data size   unlimited  unlimited  bytes\nMax stack size  8192  unlimited  bytes\n";
-        assert_eq!(least_own_limit(limits), None);
-        assert_eq!(least_own_limit(&format!("{limits}Max address space  65536  unlimited  bytes\n")), Some(65536));
     }
 
     #[test]
@@ -95,7 +80,7 @@ mod tests {
         write("user.slice/memory.max", "4096\n");
         write("user.slice/job/memory.max", "8192\n");
         write("memory/slurm/job/memory.limit_in_bytes", "1024\n");
-        let limit = |groups: &str| least_limit(groups, root.path());
+        let limit = |groups: &str| least_limit(&ProcessCGroups::from_read(groups.as_bytes()).ok()?, root.path());
         assert_eq!(limit("0::/user.slice/job\n"), Some(4096));
         assert_eq!(limit("0::/\n"), None);
         assert_eq!(limit("9:name=systemd:/\n4:cpu,memory:/slurm/job/step\n0::/user.slice\n"), Some(1024));

@@ -4,6 +4,8 @@
 use std::io;
 use std::time::{Duration, Instant};
 
+use procfs_core::FromRead;
+use procfs_core::process::Stat;
 use rustix::process::{Pid, Signal, getpid, kill_process};
 
 /// Makes a process whose parent ends a child of this one, where the system allows it.
@@ -55,13 +57,10 @@ pub(crate) fn end_wrappers() {
     }
 }
 
+/// Reads `stat`, since the library can't read the `status` of a process whose name is no UTF-8.
 fn dies_of_sigterm(pid: i32) -> bool {
-    let status = std::fs::read(format!("/proc/{pid}/status")).unwrap_or_default();
-    let status = String::from_utf8_lossy(&status);
-
-    let set = |name| u64::from_str_radix(status.lines().find_map(|line| line.strip_prefix(name))?.trim(), 16).ok();
-    let lacks_it = |set: u64| set & (1 << (Signal::TERM.as_raw() - 1)) == 0;
-    ["SigBlk:", "SigIgn:", "SigCgt:"].into_iter().all(|name| set(name).is_some_and(lacks_it))
+    let Ok(stat) = Stat::from_file(format!("/proc/{pid}/stat")) else { return false };
+    (stat.blocked | stat.sigignore | stat.sigcatch) & (1 << (Signal::TERM.as_raw() - 1)) == 0
 }
 
 /// True if every thread of every descendant has stopped or ended. Needs Linux.
@@ -70,11 +69,7 @@ pub(crate) fn stand_still() -> bool {
 }
 
 fn has_all_threads_in(pid: i32, states: &[char]) -> bool {
-    let mut threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten();
-    threads.all(|thread| {
-        let status = thread.and_then(|thread| std::fs::read(thread.path().join("stat"))).unwrap_or_default();
-        String::from_utf8_lossy(&status).rsplit_once(") ").is_none_or(|(_, state)| state.starts_with(states))
-    })
+    stats_in(&format!("/proc/{pid}/task")).all(|thread| states.contains(&thread.state))
 }
 
 fn add_descendants(family: &mut Vec<i32>) {
@@ -99,17 +94,17 @@ fn signal_below(ancestor: i32, signal: Signal) -> bool {
 
 /// The id of each process, with that of its parent.
 fn parents() -> Vec<(i32, i32)> {
-    if cfg!(target_os = "linux") { of_proc() } else { of_ps().unwrap_or_default() }
+    if cfg!(target_os = "linux") {
+        return stats_in("/proc").map(|process| (process.pid, process.ppid)).collect();
+    }
+    of_ps().unwrap_or_default()
 }
 
-fn of_proc() -> Vec<(i32, i32)> {
-    let parent = |entry: std::fs::DirEntry| {
-        let pid = entry.file_name().to_str()?.parse().ok()?;
-        // The file begins with `17 (name) R 16`.
-        let status = String::from_utf8_lossy(&std::fs::read(entry.path().join("stat")).ok()?).into_owned();
-        Some((pid, status.rsplit(") ").next()?.split(' ').nth(1)?.parse().ok()?))
-    };
-    std::fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(parent).collect()
+/// The processes or threads in a folder of `/proc`, without those that end meanwhile.
+fn stats_in(folder: &str) -> impl Iterator<Item = Stat> {
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let numbered = entries.filter(|entry| entry.file_name().as_encoded_bytes().iter().all(u8::is_ascii_digit));
+    numbered.flat_map(|entry| Stat::from_file(entry.path().join("stat")))
 }
 
 fn of_ps() -> io::Result<Vec<(i32, i32)>> {

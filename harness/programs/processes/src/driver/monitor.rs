@@ -10,6 +10,8 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use procfs_core::FromRead;
+use procfs_core::process::Stat;
 use shakedown_supervisor::{MAX_PROCESSES, MAX_THREADS};
 
 use crate::verdict::overload::{Demand, Sample, Worker};
@@ -126,7 +128,6 @@ fn children(thread: &Path) -> Vec<u32> {
     fs::read_to_string(thread.join("children")).unwrap_or_default().split_whitespace().flat_map(str::parse).collect()
 }
 
-#[derive(Debug, PartialEq)]
 struct Status {
     is_runnable: bool,
     ran_ns: u64,
@@ -134,25 +135,7 @@ struct Status {
 
 impl Status {
     fn read(folder: &Path) -> Option<Status> {
-        Status::parse(&String::from_utf8_lossy(&fs::read(folder.join("stat")).ok()?))
-    }
-
-    /// The state follows the name. The user and system times are the 14th and 15th fields.
-    fn parse(stat: &str) -> Option<Status> {
-        let mut fields = stat.rsplit_once(") ")?.1.split(' ');
-        let is_runnable = fields.next()? == "R";
-        let ticks: u64 = fields.skip(10).take(2).flat_map(str::parse::<u64>).sum();
-        Some(Status { is_runnable, ran_ns: ticks * CLOCK_TICK_NS })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_name_of_a_process_does_not_shift_its_fields() {
-        let status = Status::parse("17 (a) S b) R 16 17 17 0 -1 4194304 90 0 0 0 30 4 500 600 20 0 1");
-        assert_eq!(status, Some(Status { is_runnable: true, ran_ns: 340_000_000 }));
+        let stat = Stat::from_file(folder.join("stat")).ok()?;
+        Some(Status { is_runnable: stat.state == 'R', ran_ns: (stat.utime + stat.stime) * CLOCK_TICK_NS })
     }
 }
