@@ -2,8 +2,9 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
-use std::path::Path;
+use std::path::{MAIN_SEPARATOR, Path};
 
+use walkdir::WalkDir;
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64_with_seed};
 
 use super::list::{self, Entries, LIST};
@@ -52,24 +53,21 @@ pub(crate) fn is_copy(one: &Path, other: &Path) -> bool {
 
 /// Returns everything below a folder except its list, or `None` if something can't be read.
 fn contents(folder: &Path) -> Option<Entries> {
-    let mut entries = Entries::new();
-    folder.symlink_metadata().ok()?.is_dir().then(|| collect(folder, "", &mut entries))??;
-    entries.retain(|(name, _)| name != LIST);
-    Some(entries)
-}
+    if !folder.symlink_metadata().ok()?.is_dir() {
+        return None;
+    }
 
-fn collect(folder: &Path, prefix: &str, entries: &mut Entries) -> Option<()> {
-    for entry in fs::read_dir(folder).ok()? {
+    let mut entries = Entries::new();
+    for entry in WalkDir::new(folder).min_depth(1) {
         let entry = entry.ok()?;
-        let name = format!("{prefix}{}", entry.file_name().to_string_lossy());
-        if entry.file_type().ok()?.is_dir() {
-            let before = entries.len();
-            collect(&entry.path(), &format!("{name}/"), entries)?;
+        let name = entry.relative_path().to_string_lossy().replace(MAIN_SEPARATOR, "/");
+        if !entry.file_type().is_dir() {
+            entries.insert((name, hash_of(entry.path())?));
+        } else if fs::read_dir(entry.path()).ok()?.next().is_none() {
             // An empty folder counts like a file.
-            entries.extend((entries.len() == before).then_some((name, 0)));
-        } else {
-            entries.insert((name, hash_of(&entry.path())?));
+            entries.insert((name, 0));
         }
     }
-    Some(())
+    entries.retain(|(name, _)| name != LIST);
+    Some(entries)
 }

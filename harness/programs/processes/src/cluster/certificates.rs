@@ -10,6 +10,7 @@ use std::time::{Duration, SystemTime};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use chrono::NaiveDateTime;
+use walkdir::{DirEntry, WalkDir};
 
 use super::recipe::Recipe;
 
@@ -27,9 +28,9 @@ pub(crate) fn valid_from(project: &Path, recipes: &[Recipe]) -> Duration {
         let mut files = Vec::new();
         // An included system has the root as its project.
         if project.parent().is_some() {
-            collect(project, DEPTH + 1, &mut files);
+            files.extend(candidates(project, DEPTH + 1));
         }
-        recipes.iter().flat_map(named_paths).for_each(|path| collect(&path, 1, &mut files));
+        files.extend(recipes.iter().flat_map(named_paths).flat_map(|path| candidates(&path, 1)));
 
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         let contents = files.iter().filter_map(|file| fs::read(file).ok());
@@ -49,19 +50,15 @@ fn named_paths(recipe: &Recipe) -> Vec<PathBuf> {
     words.map(PathBuf::from).filter(|path| path.is_absolute() && !temporary.contains(path)).collect()
 }
 
-fn collect(path: &Path, depth: usize, files: &mut Vec<PathBuf>) {
-    let Ok(status) = path.metadata() else { return };
-    let has_ending = path.extension().is_some_and(|ending| ENDINGS.iter().any(|known| ending == *known));
+fn candidates(root: &Path, depth: usize) -> Vec<PathBuf> {
+    let entries = WalkDir::new(root).follow_links(true).max_depth(depth).into_iter();
+    let visible = entries.filter_entry(|entry| entry.depth() == 0 || !entry.is_hidden());
+    visible.flatten().map(DirEntry::into_path).filter(|path| may_be_certificate(path)).collect()
+}
 
-    if status.is_file() && has_ending && status.len() <= LARGEST_FILE {
-        files.push(path.to_owned());
-    } else if status.is_dir() && depth > 0 {
-        for entry in fs::read_dir(path).into_iter().flatten().flatten() {
-            if !entry.file_name().as_encoded_bytes().starts_with(b".") {
-                collect(&entry.path(), depth - 1, files);
-            }
-        }
-    }
+fn may_be_certificate(path: &Path) -> bool {
+    let has_ending = path.extension().is_some_and(|ending| ENDINGS.iter().any(|known| ending == *known));
+    has_ending && path.metadata().is_ok_and(|status| status.is_file() && status.len() <= LARGEST_FILE)
 }
 
 /// The `notBefore` of each certificate in a file of PEM or DER.

@@ -101,7 +101,7 @@ impl Folder {
 fn files(root: &Path) -> Vec<String> {
     let entries = WalkDir::new(root).min_depth(1).into_iter().map(Result::unwrap);
     let files = entries.filter(|entry| !entry.file_type().is_dir());
-    let mut all = Vec::from_iter(files.map(|file| file.path().strip_prefix(root).unwrap().display().to_string()));
+    let mut all = Vec::from_iter(files.map(|file| file.relative_path().display().to_string()));
     all.sort();
     all
 }

@@ -1,6 +1,5 @@
 //! The rules for a node that is a service of Compose: it may need no port, may end once its work is done, and may run tests.
 
-use std::os::unix::fs::MetadataExt;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -9,6 +8,7 @@ use shakedown_simulator::run::nemesis::excuses::RESTART_MS;
 use tokio::task::{self, spawn_local};
 use tokio::time::{Instant, sleep};
 use walkdir::WalkDir;
+use walkdir::os::unix::MetadataExt;
 
 use super::exits::Exit;
 use super::{Node, probe_interval};

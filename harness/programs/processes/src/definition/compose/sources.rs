@@ -23,7 +23,7 @@ pub(super) fn newer_than_image(service: &Service, keys: &Keys) -> Option<PathBuf
     let entries = WalkDir::new(context).sort_by_file_name().into_iter().filter_entry(is_source);
     let mut files = entries.flatten().filter(|entry| entry.file_type().is_file()).take(MAX_FILES);
     files.find_map(|file| {
-        let relative = file.path().strip_prefix(context).ok()?;
+        let relative = file.relative_path();
         let modified: SystemTime = file.metadata().ok()?.modified().ok()?;
         (modified > built && !is_in_container(service, file.path(), relative)).then(|| relative.to_owned())
     })
