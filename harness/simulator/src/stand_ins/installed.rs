@@ -18,14 +18,9 @@ const VERSIONED: [(&str, &str); 3] =
 
 /// The absolute path of a program. A bare name is looked up on the `PATH`, and then in the distribution's usual places.
 pub fn find_program(program: &Path) -> Option<PathBuf> {
-    let found = if program.components().count() > 1 {
-        Some(program.to_owned()).filter(|file| file.is_file())
-    } else {
-        let path = env::var_os("PATH").unwrap_or_default();
-        let directories = env::split_paths(&path).chain(SYSTEM.map(PathBuf::from)).chain(newest_first());
-        directories.map(|directory| directory.join(program)).find(|file| is_executable(file))
-    };
-    std::path::absolute(found?).ok()
+    let path = env::var_os("PATH").unwrap_or_default();
+    let directories = env::split_paths(&path).chain(SYSTEM.map(PathBuf::from)).chain(newest_first());
+    std::path::absolute(which::which_in(program, env::join_paths(directories).ok(), ".").ok()?).ok()
 }
 
 pub fn is_executable(file: &Path) -> bool {

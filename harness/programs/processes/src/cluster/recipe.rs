@@ -473,6 +473,7 @@ fn find(values: Placeholders<'_>, names: &str) -> Result<String, MachineError> {
 
     let advice = match &values.role().install {
         _ if names.contains(' ') => ". Write each argument as a word of its own".to_owned(),
+        _ if names.contains('/') && definition.here.join(names).is_file() => ". Run `chmod +x` on it".to_owned(),
         Some(install) => format!(". Install it: {install}"),
         None => String::new(),
     };
