@@ -8,6 +8,7 @@ use serde_json::{Map, Value as Json};
 use shakedown_checkers::measure::{Measure, Unit};
 use shakedown_checkers::{Operation, Outcome, Value};
 use shakedown_history::internal::{printable, store_words};
+use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 use unicode_segmentation::GraphemeCursor;
 
 /// Formats simulated nanoseconds as seconds, with millisecond precision.
@@ -231,24 +232,12 @@ pub fn listed<S: AsRef<str>>(names: &[S]) -> String {
 
 /// Joins words into lines of up to `columns`. The first line begins at the column `start`, and the others at `indent`.
 pub fn wrap_words(words: &[String], start: usize, indent: usize, columns: usize) -> String {
-    let mut lines = String::new();
-    let mut at = start;
-
-    for (nth, word) in words.iter().enumerate() {
-        let length = word.chars().count();
-        if at > start && at + 1 + length > columns {
-            lines.push('\n');
-            lines.extend(std::iter::repeat_n(' ', indent));
-            at = indent;
-        } else if nth > 0 {
-            lines.push(' ');
-            at += 1;
-        }
-
-        lines.push_str(word);
-        at += length;
-    }
-    lines
+    let [start, indent] = [start, indent].map(|width| " ".repeat(width));
+    let options = Options::new(columns).initial_indent(&start).subsequent_indent(&indent);
+    let options = options.break_words(false).word_splitter(WordSplitter::NoHyphenation);
+    // The defaults of these two change with features, which another crate in a user's build may switch on.
+    let options = options.word_separator(WordSeparator::AsciiSpace).wrap_algorithm(WrapAlgorithm::FirstFit);
+    textwrap::fill(&words.join(" "), options).strip_prefix(&start).unwrap_or_default().to_owned()
 }
 
 #[cfg(test)]
