@@ -56,6 +56,7 @@ use std::sync::OnceLock;
 use rustc_hash::FxHashSet;
 
 use crate::History;
+use crate::advice::Advice;
 use crate::history::{OperationId, Value};
 use crate::levels::Level;
 use crate::linearizability;
@@ -127,10 +128,11 @@ pub fn check(
 /// A history compiled once, to check several levels.
 pub struct Case<'h> {
     history: &'h History,
-    /// The reason if the budget ran out during compilation.
-    compiled: Result<Compiled, Undecided>,
+    /// An error if the budget ran out during compilation.
+    compiled: Result<Compiled, Exhausted>,
     initial: Option<Value>,
     budget: Budget,
+    advice: Advice,
     /// True if a short search found an order of all operations, which proves every level.
     is_ordered: OnceLock<bool>,
     /// True if a greedy schedule found such an order. Its cost does not depend on the number of processes.
@@ -144,9 +146,21 @@ impl<'h> Case<'h> {
     /// If an operation is neither a register operation nor a transaction on registers.
     pub fn new(history: &'h History, initial: Option<&Value>, budget: Budget) -> Result<Case<'h>, ModelMismatch> {
         let compiled = compile::compile(history, initial.unwrap_or(&Value::Nil), &Limits::new(&budget))?;
-        let compiled = compiled.map_err(|over| Undecided { reason: over.reason() });
-        let initial = initial.cloned();
-        Ok(Case { history, compiled, initial, budget, is_ordered: OnceLock::new(), is_scheduled: OnceLock::new() })
+        Ok(Case {
+            history,
+            compiled,
+            initial: initial.cloned(),
+            budget,
+            advice: Advice::WithoutFlags,
+            is_ordered: OnceLock::new(),
+            is_scheduled: OnceLock::new(),
+        })
+    }
+
+    /// Sets the wording of the advice for a level that exhausts the budget.
+    #[must_use]
+    pub fn with_advice(self, advice: Advice) -> Case<'h> {
+        Case { advice, ..self }
     }
 
     /// Decides one level as [`check`] does.
@@ -155,8 +169,8 @@ impl<'h> Case<'h> {
             Ok(compiled) if DECIDED.contains(&level) && self.is_ordered(compiled) => Verdict::Valid,
             Ok(compiled) if is_costly(level, compiled) && self.is_scheduled(compiled) => Verdict::Valid,
             Ok(compiled) if level == Level::Sequential => self.sequential(compiled),
-            Ok(compiled) => judge(self.history, compiled, level, &self.budget),
-            Err(undecided) => Verdict::Unknown(undecided.clone()),
+            Ok(compiled) => judge(self.history, compiled, level, &self.budget, self.advice),
+            Err(over) => Verdict::Unknown(Undecided { reason: over.reason(self.advice) }),
         }
     }
 
@@ -201,7 +215,7 @@ impl<'h> Case<'h> {
             }
             let history = self.history.clone().forgetting(|id| rows.contains(&id.0));
             let compiled = Case::new(&history, self.initial.as_ref(), budget).ok()?.compiled.ok()?;
-            match judge(&history, &compiled, Level::Sequential, &budget) {
+            match judge(&history, &compiled, Level::Sequential, &budget, self.advice) {
                 Verdict::Invalid(anomalies) => Some(anomalies),
                 Verdict::Valid | Verdict::Unknown(_) => None,
             }
@@ -219,7 +233,7 @@ impl<'h> Case<'h> {
     fn sequential(&self, compiled: &Compiled) -> Verdict {
         let most = self.budget.configurations;
         let budget = |each: u64| self.budget_for_each(each);
-        let by_sessions = |budget: &Budget| judge(self.history, compiled, Level::Sequential, budget);
+        let by_sessions = |budget: &Budget| judge(self.history, compiled, Level::Sequential, budget, self.advice);
         let mut verdict = by_sessions(&budget(FEW));
         if matches!(verdict, Verdict::Unknown(_)) {
             if let Some(anomalies) = self.refuted_by_rare_values(compiled) {
@@ -294,7 +308,7 @@ const RARE: u64 = 32;
 /// Configurations that each check may use while an explanation is being reduced.
 const SMALL: u64 = 20_000;
 
-fn judge(history: &History, compiled: &Compiled, level: Level, budget: &Budget) -> Verdict {
+fn judge(history: &History, compiled: &Compiled, level: Level, budget: &Budget, advice: Advice) -> Verdict {
     if !DECIDED.contains(&level) {
         let reason = format!("the causal checks do not decide {}", level.name());
         return Verdict::Unknown(Undecided { reason });
@@ -328,7 +342,7 @@ fn judge(history: &History, compiled: &Compiled, level: Level, budget: &Budget) 
     };
     match ended {
         _ if !anomalies.is_empty() => Verdict::Invalid(anomalies),
-        Err(over) => Verdict::Unknown(Undecided { reason: over.reason() }),
+        Err(over) => Verdict::Unknown(Undecided { reason: over.reason(advice) }),
         Ok(()) => Verdict::Valid,
     }
 }

@@ -123,12 +123,13 @@ impl Fingerprint {
             Subject::Transactions(Workload::ListAppend) => {
                 let near = Some(lists::near(level));
                 let analysis = question.analysed(history, Workload::ListAppend, near, budget)?;
-                self.add(level, lists::judge(history, level, &analysis, budget, &mut lists::Elements::default())?);
+                let mut elements = lists::Elements::default();
+                self.add(level, lists::judge(history, level, &analysis, budget, question.advice, &mut elements)?);
             }
             _ => {
                 let subset = refused::without(history);
                 let checked = subset.as_ref().map_or(history, |subset| &subset.history);
-                let verdict = causal::check(checked, level, initial, *budget)?;
+                let verdict = causal::Case::new(checked, initial, *budget)?.with_advice(question.advice).check(level);
                 self.add(level, subset.iter().fold(verdict, |verdict, subset| subset.translate(verdict)));
             }
         }
@@ -147,7 +148,7 @@ impl Fingerprint {
             self.add(Level::Linearizable, refused::linearizable(history, model, initial, budget)?);
         }
         if model.is_register() {
-            self.add_session_levels(history, initial, budget)?;
+            self.add_session_levels(history, question, budget)?;
         }
         if let Some(quiet) = question.quiet {
             self.add(Level::Eventual, convergence::check(history, initial, quiet));
@@ -197,12 +198,15 @@ impl Fingerprint {
         let analysis = question.analysed(history, workload, None, budget)?;
         self.add_analysis(history, &analysis);
         match workload {
-            Workload::RwRegister => self.add_session_levels(history, question.initial.as_ref(), budget)?,
+            Workload::RwRegister => self.add_session_levels(history, question, budget)?,
             Workload::ListAppend => {
                 let mut elements = lists::Elements::default();
                 for level in causal::DECIDED {
                     if !self.holds(level) && !self.is_ruled_out(level) {
-                        self.add(level, lists::judge(history, level, &analysis, budget, &mut elements)?);
+                        self.add(
+                            level,
+                            lists::judge(history, level, &analysis, budget, question.advice, &mut elements)?,
+                        );
                     }
                 }
             }
@@ -214,9 +218,10 @@ impl Fingerprint {
     fn add_session_levels(
         &mut self,
         history: &History,
-        initial: Option<&Value>,
+        question: &Question,
         budget: &Budget,
     ) -> Result<(), model::ModelMismatch> {
+        let initial = question.initial.as_ref();
         let subset = refused::without(history);
         let checked = subset.as_ref().map_or(history, |subset| &subset.history);
         let mut case = None;
@@ -226,7 +231,7 @@ impl Fingerprint {
             }
             let case = match &case {
                 Some(case) => case,
-                None => case.insert(causal::Case::new(checked, initial, *budget)?),
+                None => case.insert(causal::Case::new(checked, initial, *budget)?.with_advice(question.advice)),
             };
             let verdict = case.check(level);
             self.add(level, subset.iter().fold(verdict, |verdict, subset| subset.translate(verdict)));

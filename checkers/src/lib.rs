@@ -39,6 +39,8 @@
 extern crate self as shakedown_checkers;
 
 #[doc(hidden)]
+pub mod advice;
+#[doc(hidden)]
 pub mod causal;
 #[doc(hidden)]
 pub mod check;

@@ -5,6 +5,7 @@
 
 use std::time::Instant;
 
+use crate::advice::Advice;
 use crate::parallel;
 use crate::verdict::Budget;
 
@@ -105,17 +106,18 @@ impl Progress<'_> {
 
 impl Exhausted {
     /// Describes the exhausted resource, the progress and what would help.
-    pub(crate) fn reason(&self) -> String {
+    pub(crate) fn reason(&self, advice: Advice) -> String {
         let mebibytes = |bytes: u64| format!("{} MiB", bytes.div_ceil(1 << 20));
         let (what, helps) = match self.what {
-            Resource::Time => ("the time limit was reached".to_owned(), "more time (--max-seconds)"),
+            Resource::Time => ("the time limit was reached".to_owned(), format!("more time{}", advice.time_flag())),
             Resource::Bytes { needed, most } => (
                 format!("at least {} of memory are needed, but the limit is {}", mebibytes(needed), mebibytes(most)),
-                "more memory (--max-memory), or fewer sessions",
+                format!("more memory{}, or fewer sessions", advice.memory_flag()),
             ),
-            Resource::Configurations(most) => {
-                (format!("the limit of {most} configurations was reached"), "a larger budget of configurations")
-            }
+            Resource::Configurations(most) => (
+                format!("the limit of {most} configurations was reached"),
+                "a larger budget of configurations".to_owned(),
+            ),
         };
         format!(
             "{what} while {}, at {} of {}. What would help: {helps}, or a shorter history",
@@ -143,11 +145,17 @@ mod tests {
         let limits = Limits::new(&late);
         let mut progress = limits.start_phase("counting sheep", 7);
         let over = (0..1_000_000_u32).find_map(|_| progress.step().err()).expect("the deadline is over");
-        assert!(over.reason().starts_with("the time limit was reached while counting sheep, at "), "{}", over.reason());
-        assert!(over.reason().contains("--max-seconds"));
+        let reason = over.reason(Advice::WithFlags);
+        assert!(reason.starts_with("the time limit was reached while counting sheep, at "), "{reason}");
+        assert!(reason.ends_with("more time (--max-seconds), or a shorter history"), "{reason}");
+
         let over = progress.check_bytes(2 << 20).expect_err("twice of what is allowed");
-        assert!(over.reason().starts_with("at least 2 MiB of memory are needed, but the limit is 1 MiB"));
+        let reason = over.reason(Advice::WithoutFlags);
+        assert!(reason.starts_with("at least 2 MiB of memory are needed, but the limit is 1 MiB"), "{reason}");
+        assert!(reason.ends_with("more memory, or fewer sessions, or a shorter history"), "{reason}");
+
         let over = progress.check_configurations(2).expect_err("one is allowed");
-        assert!(over.reason().starts_with("the limit of 1 configurations was reached"), "{}", over.reason());
+        let reason = over.reason(Advice::WithFlags);
+        assert!(reason.starts_with("the limit of 1 configurations was reached"), "{reason}");
     }
 }

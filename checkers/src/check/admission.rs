@@ -4,6 +4,7 @@
 use std::time::Instant;
 
 use crate::History;
+use crate::advice::Advice;
 use crate::invariants::Invariant;
 use crate::model::ModelKind;
 use crate::verdict::Budget;
@@ -26,18 +27,19 @@ pub(super) fn refusal(history: &History, question: &Question, budget: &Budget) -
     };
     let is_late = budget.deadline.is_some_and(|deadline| Instant::now() > deadline);
     if is_late && matches!(question.subject, Subject::Invariant(_)) {
-        return Some("the time limit was reached before the check began: allow more time (--max-seconds)".to_owned());
+        let flag = question.advice.time_flag();
+        return Some(format!("the time limit was reached before the check began: allow more time{flag}"));
     }
-    exceeds(history, history.len() * each, 1 + tables, budget)
+    exceeds(history, history.len() * each, 1 + tables, budget, question.advice)
 }
 
 /// Returns the reason if the lists and maps of a history exceed the budget once they are unpacked. Everything that
 /// looks at the values of operations unpacks them, except for the checks of transactions.
-pub(crate) fn values_exceed(history: &History, budget: &Budget) -> Option<String> {
-    exceeds(history, 0, 1, budget)
+pub(crate) fn values_exceed(history: &History, budget: &Budget, advice: Advice) -> Option<String> {
+    exceeds(history, 0, 1, budget, advice)
 }
 
-fn exceeds(history: &History, fixed: usize, times: usize, budget: &Budget) -> Option<String> {
+fn exceeds(history: &History, fixed: usize, times: usize, budget: &Budget, advice: Advice) -> Option<String> {
     let most = budget.bytes?;
     let needed = |values: usize| (fixed + times * values) as u64;
     // The exact size takes a pass over all values.
@@ -47,10 +49,11 @@ fn exceeds(history: &History, fixed: usize, times: usize, budget: &Budget) -> Op
     let needed = needed(history.values().unpacked_bytes());
     (needed > most).then(|| {
         format!(
-            "the check needs about {} MiB of memory in addition to the history, but only {} MiB are left: allow more \
-             (--max-memory), or record a shorter history",
+            "the check needs about {} MiB of memory in addition to the history, but only {} MiB are left: allow \
+             more{}, or record a shorter history",
             needed.div_ceil(1 << 20),
-            most >> 20
+            most >> 20,
+            advice.memory_flag()
         )
     })
 }

@@ -9,6 +9,7 @@ mod observations;
 
 use std::cell::OnceCell;
 
+use crate::advice::Advice;
 use crate::levels::Level;
 use crate::transactions::Analysis;
 use crate::verdict::{Anomaly, Budget, Undecided, Verdict};
@@ -35,6 +36,7 @@ pub(super) fn judge<'h>(
     level: Level,
     analysis: &Analysis,
     budget: &Budget,
+    advice: Advice,
     elements: &mut Elements<'h>,
 ) -> Result<Verdict, model::ModelMismatch> {
     let by_dependencies = analysis.verdict(level);
@@ -44,7 +46,7 @@ pub(super) fn judge<'h>(
     }
     let by_elements = match &mut elements.case {
         Some(case) => case.check(level),
-        none => none.insert(causal::Case::new(history, None, *budget)?).check(level),
+        none => none.insert(causal::Case::new(history, None, *budget)?.with_advice(advice)).check(level),
     };
     if by_elements != Verdict::Valid || level == Level::ReadYourWrites {
         return Ok(by_elements);

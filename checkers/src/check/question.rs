@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::advice::Advice;
 use crate::history::{EventPosition, Value};
 use crate::invariants::Invariant;
 use crate::model::{External, ModelKind, ModelName, VersionedRegister};
@@ -30,6 +31,9 @@ pub struct Question {
     /// The model, if another program computes it. Only linearizability is decided then.
     #[doc(hidden)]
     pub external: Option<Arc<External>>,
+    /// The wording of the advice in the reason of a check that reaches a limit.
+    #[doc(hidden)]
+    pub advice: Advice,
 }
 
 /// Checks a history. Levels that could not be decided within the budget are `unknown`.
@@ -86,6 +90,7 @@ impl Question {
             invariants: invariants::Options::default(),
             quiet: None,
             external: None,
+            advice: Advice::WithoutFlags,
         }
     }
 

@@ -7,6 +7,7 @@ use super::checked::VerdictKind;
 use super::operation_counts::{self, OperationCounts};
 use super::questions::{Names, Settlement};
 use super::{CheckError, Checked, ErrorKind, Request, alternatives, doubts};
+use crate::advice::Advice;
 use crate::check::values_exceed;
 use crate::history::{Account, OpenQuestion, ReadError, Reader};
 use crate::transactions::Workload;
@@ -190,7 +191,7 @@ impl<'a> Check<'a> {
     fn within_limits(self, history: History, account: &Account) -> Result<Checked, CheckError> {
         let budget = self.request.options.limits.budget(&history, self.begun);
         // Guessing the model already unpacks values.
-        if let Some(reason) = values_exceed(&history, &budget)
+        if let Some(reason) = values_exceed(&history, &budget, Advice::WithFlags)
             && Workload::guess(&history).is_none()
         {
             return Ok(self.request.unjudged(reason));

@@ -7,6 +7,7 @@ use rustc_hash::FxBuildHasher;
 
 use super::questions::Names;
 use super::{CheckError, CheckOptions, ErrorKind, initial, missing, names, stores};
+use crate::advice::Advice;
 use crate::check::{Question, Subject, Unclear};
 use crate::history::{Account, OpenQuestion, ReadOptions, Reader, Stake, Target};
 use crate::invariants::Invariant;
@@ -193,6 +194,7 @@ impl Request {
         }
         question.transactions = self.options.transactions;
         question.invariants = self.options.invariants.clone();
+        question.advice = Advice::WithFlags;
         question
     }
 

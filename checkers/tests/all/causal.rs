@@ -6,6 +6,7 @@ mod definitions;
 
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
+use shakedown_checkers::advice::Advice;
 use shakedown_checkers::causal;
 use shakedown_checkers::history::{Event, EventType, HistoryBuilder, Process};
 use shakedown_checkers::{Budget, History, Level, ModelName, OperationId, Value, Verdict, linearizability};
@@ -300,7 +301,8 @@ fn exhausted_budgets_are_explained_and_violations_stay() {
     let late = Budget { deadline: Some(std::time::Instant::now()), ..Budget::default() };
     let small = Budget { bytes: Some(100), ..Budget::default() };
     for level in causal::DECIDED {
-        let reason = |budget| match causal::check(&long, level, None, budget).expect("registers") {
+        let case = |budget| causal::Case::new(&long, None, budget).expect("registers").with_advice(Advice::WithFlags);
+        let reason = |budget| match case(budget).check(level) {
             Verdict::Unknown(undecided) => undecided.reason,
             other => panic!("{} for {}", other.word(), level.name()),
         };

@@ -81,7 +81,9 @@ pub(super) fn measure(
         }
 
         results.add(situation, judged);
-        undecided.extend(why_undecided(&judged.record));
+        if judged.record.verdict == VerdictWord::Unknown {
+            undecided.extend(judged.record.undecided.clone());
+        }
         for sentence in sentences(&judged.record) {
             sources.entry((judged.record.seed, sentence.clone())).or_insert(situation);
         }
@@ -92,15 +94,6 @@ pub(super) fn measure(
         .into_iter()
         .map(|(results, outcome)| Outcome { paths: results.paths(), mode: results.finish(), ..outcome })
         .collect())
-}
-
-/// The advice of the checkers names flags that only `check` has.
-fn why_undecided(record: &RunRecord) -> Option<String> {
-    let reason = record.undecided.as_ref().filter(|_| record.verdict == VerdictWord::Unknown)?;
-    Some(match reason.split_once("What would help") {
-        Some((cause, _)) => format!("{cause}Use a lower --rate, or a shorter --time"),
-        None => reason.clone(),
-    })
 }
 
 fn sentences(record: &RunRecord) -> impl Iterator<Item = &String> {
