@@ -13,4 +13,4 @@ pub use shakedown_record::{
     STUCK_ADMINISTRATION, coverage, evidence, is_default, kept, migrate, names, nemesis, probing, programs,
     reduced_name, replay, severity, step, traffic,
 };
-pub(crate) use shakedown_record::{percentile, versions};
+pub(crate) use shakedown_record::{fault_description, percentile, versions};

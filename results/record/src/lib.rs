@@ -16,6 +16,7 @@ mod campaign_coverage;
 pub mod coverage;
 pub mod evidence;
 mod example;
+pub mod fault_description;
 pub mod kept;
 pub mod migrate;
 pub mod names;

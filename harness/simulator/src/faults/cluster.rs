@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use shakedown_record::fault_description::Side;
+
 use super::HostSet;
 use crate::simulation::host::{CLIENTS, HALVES, Host};
 
@@ -85,14 +87,19 @@ impl Cluster {
 
     /// Formats names, such as `n2 (leader) n4` or `all`.
     pub(super) fn list(&self, names: &[String]) -> String {
+        self.side(names).to_string()
+    }
+
+    /// Like [`Cluster::list`], as a part of a description with several sides.
+    pub(super) fn side(&self, names: &[String]) -> Side {
         let name = |name: &String| match (self.holders.get(name).filter(|_| !self.nodes.contains(name)), self.there) {
             (_, Some(host)) if name == THERE => self.nodes[host].clone(),
             (Some((_, host)), _) if *host < self.nodes.len() => format!("{} ({name})", self.nodes[*host]),
             _ => name.clone(),
         };
         match self.nodes.iter().all(|node| names.contains(node)) && names.len() == self.nodes.len() {
-            true => "all".to_owned(),
-            false => names.iter().map(name).collect::<Vec<_>>().join(" "),
+            true => Side::all_nodes(),
+            false => Side::new(&names.iter().map(name).collect::<Vec<_>>()),
         }
     }
 }

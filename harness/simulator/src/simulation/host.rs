@@ -20,6 +20,8 @@ pub(crate) mod second_process;
 pub(crate) mod shared;
 pub mod time;
 
+pub use shakedown_record::fault_description::HALVES;
+
 /// The index of a host. Nodes come first, in the order of the plan, followed by the hosts of the clients.
 pub type Host = usize;
 
@@ -44,9 +46,6 @@ impl Instance {
 
 /// The name that stands for all clients in a plan.
 pub const CLIENTS: &str = "clients";
-/// The names of the two halves of the clients (even and odd numbers). If a fault names one of them, each half gets a
-/// host of its own.
-pub const HALVES: [&str; 2] = ["clients-1", "clients-2"];
 
 /// Stands for code that runs outside any host.
 pub const NOBODY: Host = usize::MAX;

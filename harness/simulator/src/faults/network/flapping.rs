@@ -1,5 +1,7 @@
 //! A partition that repeatedly begins and heals.
 
+use shakedown_record::fault_description::FaultDescription;
+
 use crate::faults::*;
 
 /// Some nodes are alternately cut off from the others and connected again.
@@ -44,7 +46,7 @@ impl FaultFamily for Flapping {
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
-        format!("{} | the others, every {} ms", cluster.list(&self.nodes), self.each_ms)
+        format!("{}, every {} ms", FaultDescription::isolating(cluster.side(&self.nodes)), self.each_ms)
     }
 
     /// The same cut, without the reconnections.

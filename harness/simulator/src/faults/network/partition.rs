@@ -1,5 +1,7 @@
 //! Network partitions.
 
+use shakedown_record::fault_description::FaultDescription;
+
 use crate::faults::*;
 
 /// Nodes on different sides cannot reach each other. A node on no side reaches all nodes, and so do clients.
@@ -74,9 +76,10 @@ impl FaultFamily for Partition {
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
-        match &self.sides[..] {
-            [one] => format!("{} | the others", cluster.list(one)),
-            sides => sides.iter().map(|side| cluster.list(side)).collect::<Vec<_>>().join(" | "),
-        }
+        let description = match &self.sides[..] {
+            [one] => FaultDescription::isolating(cluster.side(one)),
+            sides => FaultDescription { sides: sides.iter().map(|side| cluster.side(side)).collect() },
+        };
+        description.to_string()
     }
 }

@@ -1,5 +1,7 @@
 //! Partial partitions, in which nodes disagree about who can be reached.
 
+use shakedown_record::fault_description::FaultDescription;
+
 use crate::faults::*;
 
 /// Every node reaches a majority, but no two nodes reach the same majority: each node reaches its neighbours on a ring.
@@ -95,7 +97,7 @@ impl FaultFamily for Bridge {
     }
 
     fn describe(&self, cluster: &Cluster) -> String {
-        let [one, other] = [0, 1].map(|side| cluster.list(&self.sides[side]));
-        format!("{one} | {} | {other}", cluster.list(&self.bridge))
+        let [one, other] = [0, 1].map(|side| cluster.side(&self.sides[side]));
+        FaultDescription { sides: vec![one, cluster.side(&self.bridge), other] }.to_string()
     }
 }

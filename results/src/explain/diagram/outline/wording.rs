@@ -12,6 +12,7 @@ use crate::explain::events::{event_words, filled};
 use crate::explain::phrases::Phrase;
 use crate::explain::witness::Proof;
 use crate::record::FaultRecord;
+use crate::record::fault_description::{FaultDescription, HALVES, Side};
 use crate::record::step::Change;
 use crate::record::traffic::Message;
 use crate::text::nouns::a_fault;
@@ -95,13 +96,12 @@ fn change_words(change: &Change, template: &str) -> String {
 /// Example: `a partition cut off n3 (leader) from the others, until 0.605 s`.
 fn fault_words(fault: &FaultRecord) -> String {
     let subject = a_fault(&fault.kind);
-    let object = if fault.description == "all" { "all nodes" } else { &fault.description };
-    let object = Vec::from_iter(object.split(' ').map(explained_name)).join(" ");
-    let mut words = match VERBS.iter().find(|(kind, _)| *kind == fault.kind) {
-        Some((_, verb)) if object.matches('|').count() <= 1 => {
-            format!("{subject} {verb} {}", object.replace('|', "from"))
-        }
-        _ => format!("{subject}: {object}"),
+    let verb = VERBS.iter().find(|(kind, _)| *kind == fault.kind).map(|(_, verb)| verb);
+    let description = explained(&FaultDescription::parse(&fault.description));
+    let mut words = match (verb, &description.sides[..]) {
+        (Some(verb), [hosts]) => format!("{subject} {verb} {hosts}"),
+        (Some(verb), [one, other]) => format!("{subject} {verb} {one} from {other}"),
+        _ => format!("{subject}: {description}"),
     };
 
     if let Some(ended) = fault.ended.filter(|ended| Some(*ended) > fault.began && !fault.is_request()) {
@@ -113,12 +113,22 @@ fn fault_words(fault: &FaultRecord) -> String {
     words
 }
 
+/// Spells out the names that a reader can't know.
+fn explained(description: &FaultDescription) -> FaultDescription {
+    if description.is_all_nodes() {
+        return FaultDescription { sides: vec![Side::new(&["all nodes".to_owned()])] };
+    }
+
+    let sides = description.sides.iter().map(|side| Side::new(&Vec::from_iter(side.words().map(explained_name))));
+    FaultDescription { sides: sides.collect() }
+}
+
 /// The halves of the clients are on no lane of the picture, so their names need a meaning.
-fn explained_name(name: &str) -> &str {
-    match name {
-        "clients-1" => "clients-1 (the even half)",
-        "clients-2" => "clients-2 (the odd half)",
-        other => other,
+fn explained_name(name: &str) -> String {
+    match HALVES {
+        [even, _] if name == even => format!("{name} (the even half)"),
+        [_, odd] if name == odd => format!("{name} (the odd half)"),
+        _ => name.to_owned(),
     }
 }
 
