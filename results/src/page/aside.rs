@@ -72,8 +72,8 @@ pub(crate) struct Claim {
 
 /// An additional anomaly.
 pub(crate) struct Other {
-    pub name: String,
-    pub breaks: String,
+    pub names: Vec<String>,
+    pub breaks: Vec<String>,
     pub claimed: bool,
     /// True for an invariant that stands for no guarantee.
     pub is_invariant: bool,
@@ -308,15 +308,15 @@ fn others(analysis: &Analysis<'_>) -> Vec<Other> {
         let sentence = other_sentence(analysis, anomaly);
         let same = others.iter_mut().find(|other| other.sentence == sentence && other.claimed == anomaly.claimed);
         if let Some(same) = same {
-            add_name(&mut same.name, &name);
-            add_name(&mut same.breaks, &breaks);
+            add_name(&mut same.names, name);
+            add_name(&mut same.breaks, breaks);
             continue;
         }
 
         let is_claim = record.claims.iter().any(|claim| claim.claim == anomaly.breaks);
         others.push(Other {
-            name,
-            breaks,
+            names: vec![name],
+            breaks: vec![breaks],
             claimed: anomaly.claimed,
             is_invariant: anomaly.claimed && anomaly.name == anomaly.breaks && !is_claim,
             is_risk: is_at_risk(record, &anomaly.breaks),
@@ -343,8 +343,8 @@ fn other_sentence(analysis: &Analysis<'_>, anomaly: &AnomalyRecord) -> String {
     shortened(&ShortNames::new(&analysis.transactions).apply(&anomaly.sentence), 400)
 }
 
-fn add_name(names: &mut String, name: &str) {
-    if !names.split(", ").any(|known| known == name) {
-        *names = format!("{names}, {name}");
+fn add_name(names: &mut Vec<String>, name: String) {
+    if !names.contains(&name) {
+        names.push(name);
     }
 }

@@ -131,7 +131,7 @@ pub(crate) fn of_run(scene: &Scene<'_>, history: &History) -> String {
     canvas.y += 16.0;
     if let Some(last) = last_answer(history).filter(|_| !record.recovered) {
         canvas.strips_end = canvas.y;
-        let text = format!("{} {}", labels::LAST_ANSWER, seconds(last));
+        let text = format!("last answer {}", seconds(last));
         let has_room = canvas.axis.x(last) > LEFT + CHARACTER * text.len() as f64;
         canvas.mark("moment", last, &text, if has_room { "end" } else { "start" });
         canvas.y += 20.0;
@@ -357,6 +357,7 @@ impl Canvas {
     fn moment(&mut self, at: u64) {
         let anchor = if self.axis.x(at) > self.axis.right - 120.0 { "end" } else { "start" };
         self.mark("moment", at, &seconds(at), anchor);
+        self.picture.marks_failure = true;
         self.y += 20.0;
     }
 

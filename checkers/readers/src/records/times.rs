@@ -6,7 +6,7 @@ use super::date_order::{DateOrder, Dates, DayAndMonth};
 use super::dates::parse_date;
 use super::fields::Found;
 use crate::account::Account;
-use crate::problem::{Problem, quoted};
+use crate::problem::Problem;
 use crate::records::moment;
 use crate::renaming::Renaming;
 use crate::words::is_same;
@@ -165,7 +165,7 @@ impl Times {
 
     /// A problem that begins with the fields without a unit, and advises each of these units.
     pub(crate) fn lacks_unit(&self, ending: &str, units: &[&str]) -> Problem {
-        let names = quoted(self.without_unit.iter().map(|(old, _)| old.as_str())).replace(", ", " and ");
+        let names = Vec::from_iter(self.without_unit.iter().map(|(old, _)| format!("`{old}`"))).join(" and ");
         let have = if self.without_unit.len() == 1 { "has" } else { "have" };
         let with = |unit| self.without_unit.iter().map(move |(old, new)| (old, format!("{new}_{unit}")));
         let problem = Problem::from(format!("{names} {have} no unit{ending}"));

@@ -214,14 +214,12 @@ fn lifo_violation(history: &History, component: &[&Element]) -> Violation {
         _ => {
             let names: Vec<String> = component.iter().map(|element| history.value(element.value).to_string()).collect();
             let (first, last) = (component.first(), component.last().and_then(|element| element.take));
-            let from = first.map(|element| history.operation(element.put).ended()).unwrap_or_default();
-            let to = last.map(|take| history.operation(take).began()).unwrap_or_else(|| "at the end".to_owned());
+            let from = first.map(|element| history.operation(element.put).end()).unwrap_or_default();
+            let to = last.map(|take| history.operation(take).beginning()).unwrap_or_else(|| "the end".to_owned());
             let place = first.map(|element| place("stack", history.operation(element.put))).unwrap_or_default();
             format!(
-                "from just after {} to {}, {place} always contained one of {}, but none of these can have been below the \
-                 others all that time: each was pushed too late, or popped too early",
-                from.replacen("at ", "", 1),
-                to.replacen("at ", "", 1),
+                "from just after {from} to {to}, {place} always contained one of {}, but none of these can have \
+                 been below the others all that time: each was pushed too late, or popped too early",
                 list(&names)
             )
         }

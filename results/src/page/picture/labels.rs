@@ -4,9 +4,6 @@ use super::SMALL_CHARACTER;
 use super::shapes::Picture;
 use crate::text::visible;
 
-/// The text of the mark at the start of an outage, which needs no legend.
-pub(crate) const LAST_ANSWER: &str = "last answer";
-
 /// Shortens a text at the end of a word, or at a comma. A few letters say nothing, so the text is left out then; the
 /// tooltip has all of it.
 pub(crate) fn fitting(words: &str, room: usize) -> String {
@@ -41,7 +38,7 @@ pub(crate) fn legend(picture: &Picture) -> Vec<(&'static str, &'static str)> {
     ];
     let is_shown = |class: &str| picture.strips.iter().flat_map(|strip| &strip.bands).any(|band| band.class == class);
     let mut shown: Vec<(&str, &str)> = MEANINGS.into_iter().filter(|(class, _)| is_shown(class)).collect();
-    if picture.marks.iter().any(|mark| mark.class == "moment" && !mark.text.starts_with(LAST_ANSWER)) {
+    if picture.marks_failure {
         shown.push(("moment", "failure found"));
     }
     shown

@@ -18,6 +18,8 @@ pub(crate) struct Picture {
     pub summary: String,
     /// True if this chart defines the fill patterns that later ones use.
     pub patterns: bool,
+    /// True if a line marks the time at which the failure was found.
+    pub marks_failure: bool,
     pub strips: Vec<Strip>,
     pub tints: Vec<Rect>,
     pub edges: Vec<Line>,
