@@ -56,6 +56,7 @@ pub(crate) fn for_each_component<Cursor>(
                 open.truncate(begin);
             }
         }
+        assert!(open.is_empty(), "each node that a root reaches has its component");
     }
 }
 

@@ -37,7 +37,6 @@ pub fn map_until<J: Sync, T: Send>(
         let mut results = Vec::new();
         loop {
             let at = next.fetch_add(1, Ordering::Relaxed);
-            // Jobs are claimed in order, so every job before the last one is complete.
             let Some(job) = jobs.get(at).filter(|_| at < last.load(Ordering::Relaxed)) else { return results };
             let result = run(job);
             if is_last(&result) {
@@ -57,6 +56,10 @@ pub fn map_until<J: Sync, T: Send>(
     };
     results.sort_unstable_by_key(|(at, _)| *at);
     results.truncate(last.into_inner().saturating_add(1));
+    assert!(
+        results.iter().map(|(at, _)| *at).eq(0..results.len()),
+        "jobs are claimed in order, so all before the last are complete"
+    );
     results.into_iter().map(|(_, result)| result).collect()
 }
 

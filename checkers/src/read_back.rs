@@ -15,10 +15,12 @@ use rustc_hash::FxHashMap;
 use crate::history::{EventPosition, History, Item, List, Operation, OperationId, Outcome};
 use crate::sorting::SharedSort;
 
-/// Counts the writes that a read returned, with one of the sorted `fault_times` between the acknowledgement and the read.
+/// Counts the writes that a read returned, with one of the `fault_times` between the acknowledgement and the read.
 ///
 /// Returns `None` unless the history has integers in registers, sets, lists, strings, logs or counters.
 pub fn count(history: &History, fault_times: &[u64]) -> Option<u64> {
+    assert!(fault_times.is_sorted(), "the times of the faults are sorted");
+
     let mut writes =
         Writes { fault_times, all: Vec::new(), by_value: FxHashMap::default(), keys: FxHashMap::default() };
     writes.by_value.reserve(history.len());

@@ -79,6 +79,8 @@ impl HistoryBuilder {
 
     /// Returns the history. Operations that are still open may or may not have taken effect.
     pub fn finish(mut self) -> History {
+        assert!(self.history.invoked.is_sorted(), "the operations are in invocation order");
+
         self.history.sort_errors();
         self.history
     }
@@ -267,7 +269,7 @@ impl HistoryBuilder {
         nemesis.iter_mut().for_each(|event| event.time = event.time.map(&change));
     }
 
-    /// Adds a nemesis event. Its position must be the next one.
+    /// Adds a nemesis event at the next position.
     pub fn push_nemesis(&mut self, event: NemesisEvent) -> Result<EventPosition, BrokenRule> {
         let position = self.claim_position()?;
         assert_eq!(event.position, position, "the nemesis acts at the next position");
@@ -326,8 +328,10 @@ impl HistoryBuilder {
     }
 }
 
-/// Copies the operations in these ascending rows, with the values that they use. Events are renumbered without gaps.
+/// Copies the operations in these rows, with the values that they use. Events are renumbered without gaps.
 fn copy_rows(old: &History, rows: &[usize]) -> History {
+    assert!(rows.is_sorted(), "the rows are ascending");
+
     let positions = rows.iter().flat_map(|&row| [old.invoked[row], old.completed[row]]);
     let mut events: Vec<EventPosition> = positions.filter(|position| *position != NEVER).collect();
     events.sort_unstable();

@@ -60,7 +60,8 @@ impl Default for Interner {
             sparse_numbers: 0,
             heap: 0,
         };
-        interner.intern_other(Value::Nil);
+        let nil = interner.intern_other(Value::Nil);
+        assert_eq!(nil, ValueId::NIL, "nil is the first value");
         interner
     }
 }

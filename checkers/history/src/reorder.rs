@@ -136,6 +136,8 @@ impl History {
 
         let mut history = History { has_ties: false, ..self.with_rows(&rows) };
         history.invoked.iter_mut().chain(&mut history.completed).for_each(|position| *position = moved(*position));
+        assert!(history.invoked.is_sorted(), "the operations are in invocation order");
+
         history.finals = self.finals.iter().map(|id| ids[id.row()]).collect();
         history.errors = self.errors.iter().map(|(id, error)| (ids[id.row()], *error)).collect();
         history.sort_errors();

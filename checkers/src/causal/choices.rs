@@ -135,13 +135,15 @@ impl ChoiceSearch<'_> {
     }
 
     /// Returns the operations which prove that no choice satisfies the level, or `None` if one does. `only` restricts
-    /// the history to these rows, which must be sorted.
+    /// the history to these rows.
     fn solve(
         &self,
         only: Option<&[u32]>,
         limits: &Limits,
         refutations: &mut Vec<Refutation>,
     ) -> Result<Option<Vec<u32>>, Exhausted> {
+        assert!(only.is_none_or(<[u32]>::is_sorted), "the rows are sorted");
+
         let reads_from = &self.compiled.reads_from;
         let part = only.map_or(Part::Whole, Part::Only);
         let looks_near = only.is_none() && self.history.len() > 8 * NEIGHBOURS;
@@ -204,6 +206,8 @@ impl ChoiceSearch<'_> {
         ruled_out: &mut FxHashMap<usize, Vec<(u32, Conflict)>>,
         progress: &mut Progress<'_>,
     ) -> Option<Vec<u32>> {
+        assert!(conflict.decisions.is_sorted(), "the last decision of a conflict is its latest choice");
+
         let reads_from = &self.compiled.reads_from;
         // Choices whose candidates are all ruled out until an earlier choice changes.
         let mut waiting: Vec<usize> = Vec::new();

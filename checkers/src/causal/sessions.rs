@@ -79,6 +79,9 @@ impl Sessions {
         forks: Vec<Node>,
         key_names: Vec<u32>,
     ) -> Sessions {
+        assert!(starts.is_sorted(), "the sessions follow each other");
+        assert_eq!(starts.len(), forks.len() + 1, "each session has a start and a fork, and the last one an end");
+
         let keys = key_names.len();
         let mut built =
             Sessions { starts, forks, read_starts: vec![0], write_starts: vec![0], key_names, ..Sessions::default() };
@@ -86,6 +89,7 @@ impl Sessions {
             built.session_of.extend((bounds[0]..bounds[1]).map(|_| session as u32));
         }
         for spec in specs {
+            assert!(spec.writes.is_sorted(), "the keys that a node writes are ascending");
             built.operation.push(spec.operation);
             built.begun.push(spec.begun);
             built.ended.push(spec.ended);
@@ -94,6 +98,8 @@ impl Sessions {
             built.read_starts.push(built.reads.len() as u32);
             built.write_starts.push(built.writes.len() as u32);
         }
+        assert_eq!(built.session_of.len(), built.operation.len(), "each node belongs to one session");
+
         built.by_invocation = (0..built.operation.len() as u32).collect();
         built.by_invocation.sort_unstable_by_key(|&node| built.operation[node as usize]);
         built.index_writers(keys);
@@ -259,9 +265,11 @@ impl Sessions {
         NONE
     }
 
-    /// Keeps only the given nodes, which must be in ascending order. Reads whose source is removed are dropped, so that
-    /// a missing write does not look like a violation.
+    /// Keeps only the given nodes. Reads whose source is removed are dropped, so that a missing write does not look
+    /// like a violation.
     pub(crate) fn restricted_to(&self, kept: &[Node]) -> Sessions {
+        assert!(kept.is_sorted(), "the kept nodes are ascending");
+
         let new_of: FxHashMap<Node, Node> = kept.iter().zip(0..).map(|(&old, new)| (old, new)).collect();
         let mut keys: FxHashMap<u32, u32> = FxHashMap::default();
         let mut dense = |key: u32| {

@@ -142,9 +142,10 @@ fn summarize<'a, T>(
     (usize::from(first.is_some()) + all.count(), first.map(describe))
 }
 
-/// Finds all violations in some operations, which must be in order of invocation. Also returns the numbers of messages
-/// that may or may not be lost.
+/// Finds all violations in some operations. Also returns the numbers of messages that may or may not be lost.
 fn find<'a>(operations: &[Operation<'a>], is_timed: bool) -> (Vec<Violation<'a>>, Doubts) {
+    assert!(operations.is_sorted_by_key(|operation| operation.id()), "the operations are in order of invocation");
+
     let log = Log::new(operations);
     let jumps = Jumps::new(&log);
     let (missed, doubts) = lost::find(operations, &log, &jumps, is_timed);

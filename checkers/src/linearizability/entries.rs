@@ -42,10 +42,12 @@ const FEW_VALUES: usize = 12;
 /// The approximate number of operations that are read for all sets together.
 pub(super) const WORK: usize = 1 << 22;
 
-/// Tries to prove that these operations on a register, sorted by invocation, have no legal order from any of the states
-/// `from`. Returns the completion at which the proof ends. `None` means that no proof was found, not that an order
-/// exists. `work` limits the number of operations that are read.
+/// Tries to prove that these operations on a register have no legal order from any of the states `from`. Returns the
+/// completion at which the proof ends. `None` means that no proof was found, not that an order exists. `work`
+/// limits the number of operations that are read.
 pub(super) fn impossible_by(mut pending: Vec<Pending>, from: &[State], work: usize) -> Option<EventPosition> {
+    assert!(pending.is_sorted_by_key(|operation| operation.invoked), "the operations are sorted by invocation");
+
     let has_cas = pending.iter().any(|operation| matches!(operation.effect, Effect::Cas(..)));
     if !has_cas {
         return None;

@@ -40,8 +40,7 @@ pub(super) enum Suspects {
     UpTo(EventPosition),
 }
 
-/// Operations that may be enough to prove the violation. Only the calls in `among`, which is sorted, interact with
-/// them.
+/// Operations that may be enough to prove the violation. Only the calls in `among` interact with them.
 pub(super) struct Suspicion {
     pub suspects: Vec<OperationId>,
     pub among: Vec<OperationId>,
@@ -70,6 +69,8 @@ impl Case<'_> {
 
     /// Like [`Case::explain`], if the case has only some of the calls of its object. The states depend on `all`.
     pub(crate) fn explain_part_of(mut self, all: &[Call], suspects: Suspects) -> Anomaly {
+        assert!(self.calls.is_sorted_by_key(|call| call.invoked), "the calls are sorted by invocation");
+
         // Drops the states of the search that found no order.
         self.automaton.forget();
         let impossible_by = match &suspects {
@@ -119,6 +120,7 @@ impl Case<'_> {
         let mut unconfirmed = None;
 
         for Suspicion { mut suspects, among, certain } in suspicions {
+            assert!(among.is_sorted(), "the calls that interact with the suspects are sorted");
             suspects.sort_unstable();
             let calls = self.calls.iter().filter(|call| among.binary_search(&call.operation).is_ok());
             let calls: Vec<Call> = calls.copied().collect();
@@ -218,6 +220,8 @@ impl<'a> Trials<'a> {
 
     /// True if no order is legal from any of these states with only the calls in `bound` bound.
     fn no_order(&mut self, calls: &[Call], bound: &[usize], from: &[State]) -> bool {
+        assert!(bound.is_sorted(), "the positions of the bound calls are ascending");
+
         let mut freed = calls.to_vec();
         let mut bound = bound.iter().peekable();
         for (at, call) in freed.iter_mut().enumerate() {

@@ -15,6 +15,8 @@ pub(super) struct Object {
 impl Object {
     /// The calls that need a place in the order, given the class of each operation of the history.
     pub(crate) fn calls(&self, history: &History, classes: &[Class], observes: impl Fn(Class) -> bool) -> Vec<Call> {
+        assert!(self.operations.is_sorted(), "the operations are in the order of their invocations");
+
         let call = |&id: &OperationId| {
             let operation = history.operation(id);
             let class = classes[id.row()];

@@ -30,9 +30,10 @@ pub(super) enum Sources {
     None { access: usize, over: Option<usize> },
 }
 
-/// Separates equal values of different origin. Accesses are sorted by invocation; `states` is the number of states that
-/// they use.
+/// Separates equal values of different origin. `states` is the number of states that the accesses use.
 pub(super) fn separate(accesses: &[Access], states: usize) -> Sources {
+    assert!(accesses.is_sorted_by_key(|access| access.invoked), "the accesses are sorted by invocation");
+
     let mut writers = Writers::new(accesses, states);
     let overwriters = overwriters(accesses);
     let mut sources = vec![NONE; accesses.len()];

@@ -70,8 +70,10 @@ pub(super) struct Timeline {
 }
 
 impl Timeline {
-    /// Builds the timeline of `calls`, which are sorted by invocation, for a search from any of the states `from`.
+    /// Builds the timeline of `calls` for a search from any of the states `from`.
     pub(crate) fn new<A: Automaton + ?Sized>(calls: &[Call], from: &[State], automaton: &A) -> Timeline {
+        assert!(calls.is_sorted_by_key(|call| call.invoked), "the calls are sorted by invocation");
+
         let mut closings: Vec<(EventPosition, u32)> = calls
             .iter()
             .enumerate()

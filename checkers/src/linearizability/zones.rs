@@ -84,8 +84,10 @@ fn after(event: u32) -> u32 {
     event.saturating_add(1)
 }
 
-/// Decides accesses that are sorted by invocation and use the states below `states`.
+/// Decides accesses that use the states below `states`.
 pub(super) fn judge(accesses: &[Access], states: usize) -> Zones {
+    assert!(accesses.is_sorted_by_key(|access| access.invoked), "the accesses are sorted by invocation");
+
     let values = Values::new(accesses, states);
     if let Some(clash) = values.clash() {
         return Zones::Illegal(clash);

@@ -15,7 +15,15 @@ use super::{
     Stack, StringKv, UnorderedQueue,
 };
 
-/// In the order of [`ModelName`]. Detection takes the first row that fits, so simpler models come first.
+const _: () = {
+    let mut at = 0;
+    while at < MODELS.len() {
+        assert!(MODELS[at].model as usize == at, "the rows are in the order of `ModelName`");
+        at += 1;
+    }
+};
+
+/// Detection takes the first row that fits, so simpler models come first.
 pub(super) static MODELS: &[Row] = &[
     Row {
         model: ModelName::Register,

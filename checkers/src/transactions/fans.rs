@@ -24,8 +24,10 @@ pub(super) struct Fans<'a> {
 }
 
 impl Fans<'_> {
-    /// Puts each reader before each writer other than itself. The writers are sorted and unique.
+    /// Puts each reader before each writer other than itself.
     pub(crate) fn add(&mut self, readers: &[u32], writers: &[u32], key: u32) {
+        assert!(writers.is_sorted_by(|one, next| one < next), "the writers are sorted and unique");
+
         if readers.len() <= MAX_DIRECT_READERS || writers.len() <= MAX_DIRECT_WRITERS {
             for &reader in readers {
                 self.edges.extend(writers.iter().filter(|&&writer| writer != reader).map(|&to| rw(reader, to, key)));

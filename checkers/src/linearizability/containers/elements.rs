@@ -119,6 +119,8 @@ pub(super) fn collect(
     operations: &[OperationId],
     words: &Words,
 ) -> Option<Result<Elements, Violation>> {
+    assert!(operations.is_sorted(), "the operations are in the order of their invocations");
+
     let Unmatched { mut found, index_by_value, takes } = Unmatched::new(history, operations, words)?;
 
     for id in takes {

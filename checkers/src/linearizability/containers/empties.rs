@@ -47,6 +47,8 @@ impl Takers {
     /// `deadline` returns the event before which an element without a known take must be gone, or [`NEVER`].
     pub(crate) fn new(history: &History, elements: &Elements, deadline: impl Fn(usize) -> EventPosition) -> Takers {
         let invoked: Vec<EventPosition> = elements.unknown.iter().map(|&id| history.operation(id).invoked()).collect();
+        assert!(invoked.is_sorted(), "the takes are in the order of their invocations");
+
         let mut stays: Vec<(EventPosition, EventPosition)> = elements
             .elements
             .iter()

@@ -152,8 +152,10 @@ impl OwnedPart {
         values
     }
 
-    /// Removes the operations on other values than these, which are sorted by id.
+    /// Removes the operations on other values than these.
     fn with_values(&self, history: &History, values: &[ValueId]) -> OwnedPart {
+        assert!(values.is_sorted(), "the values are sorted by id");
+
         let is_kept = |id: &OperationId| {
             value_of(history, *id).is_none_or(|value| values.binary_search_by_key(&value.0, |kept| kept.0).is_ok())
         };

@@ -77,6 +77,8 @@ pub(super) fn judge(
 }
 
 fn search_part(history: &History, name: ModelName, part: &Part<'_>, budget: &Budget) -> SearchEnd {
+    assert!(part.bound.is_sorted(), "the bound operations are sorted");
+
     let is_bound = |id| part.is_bound(id);
     match name {
         ModelName::FifoQueue => Queue::new(history, part.operations, part.until, is_bound).search(budget),

@@ -93,6 +93,8 @@ impl PlacedGets {
 impl Blocks {
     /// Decides the bound operations, or all operations if `bound` is `None`.
     pub(crate) fn judge(string: &GrowingString<'_>, pieces: &Pieces<'_>, bound: Option<&[OperationId]>) -> Judgement {
+        assert!(bound.is_none_or(<[OperationId]>::is_sorted), "the bound operations are sorted");
+
         let is_bound = |id: OperationId| bound.is_none_or(|bound| bound.binary_search(&id).is_ok());
         let nothing = Node { before: NONE, next: NONE, get: NONE, witness: NONE };
         let mut blocks = Blocks { nodes: vec![nothing], places: vec![NONE; string.changes.len()] };
@@ -233,6 +235,9 @@ impl Blocks {
         placed: &PlacedGets,
         is_bound: impl Fn(OperationId) -> bool,
     ) -> (Vec<Access>, usize) {
+        assert!(string.changes.is_sorted_by_key(|change| change.invoked), "the changes are sorted by invocation");
+        assert!(string.gets.is_sorted_by_key(|get| get.invoked), "the gets are sorted by invocation");
+
         let mut states = self.nodes.len() as State;
         let mut accesses = Vec::with_capacity(string.changes.len() + string.gets.len());
         let bound_gets = string.gets.iter().filter(|get| is_bound(get.operation));

@@ -24,6 +24,8 @@ pub(super) struct Prefix {
 
 impl Prefix {
     pub(crate) fn new(history: &History, calls: Vec<Call>) -> Prefix {
+        assert!(calls.is_sorted_by_key(|call| call.invoked), "the calls are sorted by invocation");
+
         let mut first: FxHashMap<u32, CallId> = FxHashMap::default();
         let mut next = vec![None; calls.len()];
         for (id, call) in calls.iter().enumerate().rev() {

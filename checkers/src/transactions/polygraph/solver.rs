@@ -179,8 +179,10 @@ impl Solver {
         &self.edges[literal.0 as usize]
     }
 
-    /// Requires one of these literals to be true. Call it before the search.
+    /// Requires one of these literals to be true.
     pub(crate) fn clause(&mut self, literals: &[Literal]) {
+        assert!(self.levels.is_empty() && self.conflicts == 0, "clauses are added before the search");
+
         let mut literals = literals.to_vec();
         literals.sort_unstable();
         literals.dedup();

@@ -27,7 +27,7 @@ pub(super) struct Subset {
 }
 
 impl Subset {
-    /// Selects the given rows, which are sorted, with the guaranteed version orders among them.
+    /// Selects the given rows, with the guaranteed version orders among them.
     pub(crate) fn new(
         history: &History,
         versions: &Versions,
@@ -35,6 +35,8 @@ impl Subset {
         guaranteed: &[Dependency],
         time: Time,
     ) -> Subset {
+        assert!(rows.is_sorted(), "the rows are sorted");
+
         let keeps = |row: u32| rows.binary_search(&row).is_ok();
         let place = |row: u32| rows.binary_search(&row).ok().map(|place| place as u32);
         let guaranteed = guaranteed.iter().filter_map(|guaranteed| {

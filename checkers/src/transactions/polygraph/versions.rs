@@ -245,12 +245,15 @@ impl Versions {
 }
 
 impl Versions {
-    /// Renumbers the transactions by their index in `rows`, which is sorted and complete.
+    /// Renumbers the transactions by their index in `rows`.
     pub(crate) fn renumbered(&self, rows: &[u32]) -> Versions {
+        assert!(rows.is_sorted(), "the rows are sorted");
+
         let place = |row: u32| rows.binary_search(&row).map_or(INITIAL, |place| place as u32);
         let mut all = Versions { rows: rows.len() as u32, ..Versions::default() };
         for key in &self.keys {
-            let writers = key.writers.iter().map(|&row| place(row)).collect();
+            let writers: Vec<u32> = key.writers.iter().map(|&row| place(row)).collect();
+            assert!(!writers.contains(&INITIAL), "the rows include every writer");
             all.keys.push(Key { writers, ranks: key.ranks.clone() });
         }
         for &row in rows {

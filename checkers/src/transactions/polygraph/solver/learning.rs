@@ -31,6 +31,7 @@ impl Solver {
         let mut clause: Vec<Literal> = earlier.iter().copied().filter(|&literal| !self.is_redundant(literal)).collect();
         clause.sort_by_key(|&literal| Reverse(self.level_of(literal)));
         let second_highest = clause.first().map_or(0, |&literal| self.level_of(literal));
+        assert!(second_highest < highest, "a resolvent has exactly one literal of the current level");
         self.back_to(second_highest as usize);
 
         // Later conflicts add more activity than earlier ones.
