@@ -387,6 +387,7 @@ impl<'a> Search<'a> {
 
             match attempt.failing {
                 Some(smaller) => {
+                    assert!(taken.is_none(), "the attempts end at the first failure");
                     self.accept(smaller);
                     taken = Some(*at);
                 }

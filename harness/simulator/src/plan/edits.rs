@@ -82,12 +82,16 @@ impl Plan {
         self.edit_harsh(|harsh| harsh.not_before_ms.clear());
     }
 
-    /// Moves both ends of each fault with a fixed time. `moved` must keep the order of times.
+    /// Moves both ends of each fault with a fixed time.
     pub fn move_faults(&mut self, moved: &dyn Fn(u64) -> u64) {
         for fault in &mut self.faults {
             if let Onset::At { at_ms } = &mut fault.begins {
-                fault.lasts_ms = moved(*at_ms + fault.lasts_ms) - moved(*at_ms);
-                *at_ms = moved(*at_ms);
+                let begins_ms = moved(*at_ms);
+                let ends_ms = moved(*at_ms + fault.lasts_ms);
+                assert!(begins_ms <= ends_ms, "`moved` keeps the order of times");
+
+                fault.lasts_ms = ends_ms - begins_ms;
+                *at_ms = begins_ms;
             }
         }
     }

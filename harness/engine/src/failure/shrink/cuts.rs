@@ -244,6 +244,8 @@ fn key_of(plan: &Plan, client: usize, nth: usize) -> Option<u64> {
 
 /// Removes the `skipped_ms` before `from_ms`, with their operations and the faults that are over by then.
 fn skip(plan: &mut Plan, times: &[Vec<Invoked>], from_ms: u64, skipped_ms: u64) {
+    assert!(skipped_ms <= from_ms, "the skipped time lies within the plan");
+
     plan.faults.retain(|fault| !matches!(fault.begins, Onset::At { at_ms } if at_ms + fault.lasts_ms < from_ms));
     plan.move_faults(&|at_ms| at_ms.max(from_ms) - skipped_ms);
     plan.stop_ms -= skipped_ms;

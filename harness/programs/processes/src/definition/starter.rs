@@ -28,7 +28,7 @@ const GO_SETUP: &str = r#"setup = [
 ]"#;
 
 /// In the order of [`LANGUAGES`].
-const TEMPLATES: [Template; 3] = [
+const TEMPLATES: [Template; LANGUAGES.len()] = [
     Template {
         extension: "py",
         start: r#""python3", "{here}/@PROGRAM@.py""#,

@@ -37,6 +37,8 @@ struct Allowed<'a> {
 
 impl Case<'_> {
     pub(crate) fn judge(&self) -> Verdict {
+        assert!(!self.controls.is_empty(), "an experiment is judged against at least one control");
+
         let runs = [self.experiment, self.controls[0]];
         let restless = runs.iter().flat_map(|run| run.restless.clone());
 

@@ -72,6 +72,7 @@ pub(crate) fn insert(generator: &Generator, plan: &mut Plan, not_before_ms: &mut
 
     let (earlier, afterwards) = not_before_ms.split_at_mut(not_before_ms.len() - OPERATIONS);
     let first = earlier.len() - lengths.len() * each;
+    assert!(first > 0, "some operations come before the first outage");
     let mut now_ms = earlier[first];
 
     // The clients have to catch up first. Otherwise their backlog would replace the burst and fill the idle time.
@@ -110,8 +111,9 @@ pub(crate) fn insert(generator: &Generator, plan: &mut Plan, not_before_ms: &mut
     plan.stop_ms += later_by;
 }
 
-/// Draws at least one length.
 fn lengths(most: usize, affordable_ms: u64, chance: &mut Xoshiro256PlusPlus) -> Vec<u64> {
+    assert!(most > 0, "at least one length is drawn");
+
     let mut lengths = Vec::new();
     while lengths.len() < most && lengths.iter().sum::<u64>() <= affordable_ms {
         lengths.push(chance.random_range(SHORTEST_MS.ln()..LONGEST_MS.ln()).exp() as u64);

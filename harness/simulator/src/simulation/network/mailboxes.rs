@@ -85,6 +85,8 @@ impl InFlight {
 
     /// Passes on the datagrams that arrive in this step or earlier.
     fn deliver_until(&mut self, step: u64, mut deliver: impl FnMut(Datagram)) {
+        debug_assert!(self.by_arrival.iter().is_sorted_by_key(|(due, _)| *due), "datagrams are sorted by arrival");
+
         while let Some((_, mut arriving)) = self.by_arrival.pop_front_if(|(due, _)| *due <= step) {
             arriving.drain(..).for_each(&mut deliver);
             self.spare.push(arriving);

@@ -45,6 +45,14 @@ pub enum ChoiceKind {
     NewAddress,
 }
 
+const _: () = {
+    let mut at = 0;
+    while at < ChoiceKind::ALL.len() {
+        assert!(ChoiceKind::ALL[at] as usize == at, "`ALL` has each kind at the position of its event");
+        at += 1;
+    }
+};
+
 impl ChoiceKind {
     /// In the order of their events in [`CHOICES`].
     pub const ALL: [ChoiceKind; CHOICES.len()] = [

@@ -55,6 +55,7 @@ impl Search<'_> {
         family.close(&steps[0]);
 
         let outcome = self.replay(steps.clone());
+        assert!(outcome.observed.len() <= steps.len(), "a run has one observation for each step that has ended");
         let made = &steps[..outcome.observed.len()];
         let controls = self.controls_of(made);
 

@@ -97,7 +97,7 @@ impl Workload for Deleting {
         let write = match planned {
             OrDelete::Other(planned) => *planned,
             OrDelete::Delete(RegistersOperation::Delete { key }) => Planned::Write { key: *key, value },
-            OrDelete::Delete(_) => return None,
+            OrDelete::Delete(other) => unreachable!("only a delete is read as one, not {other:?}"),
         };
         self.0.overwrite(&write, value).map(OrDelete::Other)
     }

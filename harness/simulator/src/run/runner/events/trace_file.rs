@@ -41,19 +41,24 @@ impl TraceStorage for File {
 pub(crate) struct TraceFile {
     /// The file is read through this handle, so deleting its path does no harm.
     file: Mutex<Box<dyn TraceStorage>>,
-    /// The number of events in the file. After a write error, a partial batch may follow them.
+    /// The number of events in the file.
     events: usize,
+    /// True after a write error, when a partial batch may follow the events.
+    has_failed: bool,
     /// Copies of the `role`, `stopped` and `installed` events in the file, so that judging need not read the file.
     pub(crate) landmarks: Vec<TraceEvent>,
 }
 
 impl TraceFile {
     pub(crate) fn new(storage: Box<dyn TraceStorage>) -> TraceFile {
-        TraceFile { file: Mutex::new(storage), events: 0, landmarks: Vec::new() }
+        TraceFile { file: Mutex::new(storage), events: 0, has_failed: false, landmarks: Vec::new() }
     }
 
-    /// Moves events to the file. After an error, the events remain in `events`, and the caller must not append again.
+    /// Moves events to the file. After an error, the events remain in `events`.
     pub(crate) fn append(&mut self, events: &mut Vec<TraceEvent>, nodes: &[String]) -> io::Result<()> {
+        assert!(!self.has_failed, "nothing is appended after a write error");
+        self.has_failed = true;
+
         let file = self.file.get_mut().unwrap_or_else(PoisonError::into_inner);
         let mut out = BufWriter::with_capacity(BUFFER_BYTES, file);
         for event in events.iter() {
@@ -63,6 +68,7 @@ impl TraceFile {
         out.flush()?;
 
         // Only now is the whole batch in the file, so that the events may leave the memory.
+        self.has_failed = false;
         self.events += events.len();
         self.landmarks.extend(events.drain(..).filter(is_landmark));
         Ok(())

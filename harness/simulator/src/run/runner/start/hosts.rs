@@ -88,6 +88,7 @@ pub(crate) fn fabric(plan: &Plan, hosts: &[Arc<str>]) -> Fabric {
     let of_nodes = plan.nodes.iter().map(|node| deployment.region_of(node).expect("the plan is valid"));
     let of_clients = 0..deployment.regions.len();
     let regions: Vec<usize> = of_nodes.chain(of_clients).collect();
+    assert_eq!(regions.len(), hosts.len(), "each host is in one region");
     fabric.with_round_trips(|from, to| deployment.rtt(regions[from], regions[to]))
 }
 

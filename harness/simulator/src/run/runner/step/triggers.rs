@@ -111,6 +111,8 @@ impl Triggers {
 
     /// Removes the first trigger whose time has come and that waits for this kind, and returns its name.
     fn take_due(&mut self, boundary: Boundary, kind: u64, now_ms: u64) -> Option<String> {
+        debug_assert!(self.waiting.is_sorted_by_key(|waiting| waiting.trigger.after_ms), "triggers are sorted by time");
+
         let mut armed = self.waiting.iter().take_while(|waiting| waiting.trigger.after_ms <= now_ms);
         let due = armed.position(|waiting| waiting.kind == Some(kind) && waiting.trigger.boundary == boundary)?;
         Some(self.waiting.remove(due).trigger.name)

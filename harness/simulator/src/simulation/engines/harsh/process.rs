@@ -9,7 +9,7 @@ use tokio::runtime::{Builder, LocalOptions, LocalRuntime, RuntimeMetrics};
 use super::reactor::{self, Halt};
 use super::yields::Yields;
 use crate::simulation::engines::Process;
-use crate::simulation::host::{host_context, machine};
+use crate::simulation::host::{NOBODY, current, host_context, machine};
 
 /// The file that spawns the main task of a process.
 pub(crate) const FILE: &str = file!();
@@ -59,6 +59,8 @@ impl Running {
     /// # Panics
     /// If a task panics, or never lets the process rest.
     pub(crate) fn run(&mut self, step: u64) -> u64 {
+        assert_ne!(current::current(), NOBODY, "a process runs as a part of its host");
+
         let mut rounds_left = ROUNDS_PER_STEP;
         let (halt, next_thread) = loop {
             let halt = reactor::run(&self.runtime, &mut rounds_left);

@@ -81,6 +81,8 @@ impl Network {
 
     /// Lets all packets in flight arrive by this step, in their order.
     pub(crate) fn arrive_by(&mut self, latest: u64) {
+        assert!(self.in_flight.packets.iter().is_sorted_by_key(|(due, _)| *due), "packets are sorted by arrival");
+
         self.in_flight.packets.iter_mut().for_each(|(due, _)| *due = latest.min(*due));
         for last in &mut self.in_flight.last_segments {
             *last = LastSegment { alone: last.alone.min(latest), arrival: last.arrival.min(latest) };
