@@ -85,6 +85,7 @@ impl Proposer {
         Proposer { renaming: renaming.clone(), has_operations, ..Proposer::default() }
     }
 
+    /// Notes the tool that wrote the file. The mapping names it, so another tool outdates the mapping.
     pub(crate) fn recognise(&mut self, tool: Tool) {
         if self.tool.replace(tool) != Some(tool) {
             self.mapping = None;
@@ -103,7 +104,8 @@ impl Proposer {
 
     /// A mapping for the last record, which usually is that for all records so far.
     pub(crate) fn mapping(&mut self) -> Arc<Mapping> {
-        // Writing the rules of all functions again for each new one would take quadratic time.
+        // Writing the rules of all functions again for each new one would take quadratic time. So with many functions,
+        // the whole mapping is written only after about as many partial ones.
         if self.mapping.is_none()
             && self.partial_mappings + FEW_FUNCTIONS < self.functions.len()
             && let Some(partial) = self.rules_of_only(self.last_function)
@@ -134,6 +136,7 @@ impl Proposer {
         observed.map_err(|problem| self.rejection(problem, tree))
     }
 
+    /// Finds the function and the outcome of a record of a new shape, and surveys its other fields.
     fn observe_leaves(&mut self, tree: &mut Tree<'_>, leaves: &mut Vec<Leaf>, at: usize) -> Result<(), Problem> {
         let has_input = self.has_operations && leaves.iter().any(|leaf| self.catalogue.is_input(leaf));
         let stated = if self.has_operations { None } else { Some(self.event_type(tree, leaves)?) };
@@ -146,16 +149,20 @@ impl Proposer {
         self.last_function = function.position;
 
         let observed = self.observe_call(&mut function, stated, tree, leaves, at);
-        let observed = observed.map(|phase| {
+        if let Ok(phase) = observed {
             let counters = &self.survey_rest(&mut function, phase, tree, leaves, at);
             self.remember_shape(&Observed { tree, leaves, function: &function, phase, counters });
-        });
-        if observed.is_ok() || function.position < self.functions.len() {
+        }
+
+        // A new function is dropped with its first record, which may be noise.
+        let is_lent = function.position < self.functions.len();
+        if observed.is_ok() || is_lent {
             self.keep(function);
         }
-        observed
+        observed.map(|_| ())
     }
 
+    /// Adds the outcome and the fields of a record to its function, and returns its phase.
     fn observe_call(
         &mut self,
         function: &mut Function,
@@ -171,8 +178,9 @@ impl Proposer {
 
         let Proposer { catalogue, renaming, survey, .. } = self;
         let evidence = Evidence { tree, catalogue, renaming, survey, at, stated, clues: Vec::new() };
-        let (phase, is_new) = evidence.conclude(function, leaves)?;
-        if function.note_uses(tree, leaves, phase) || is_new {
+        let (phase, has_new_statement) = evidence.conclude(function, leaves)?;
+        let has_new_use = function.note_uses(tree, leaves, phase);
+        if has_new_use || has_new_statement {
             self.mapping = None;
         }
 
@@ -182,11 +190,12 @@ impl Proposer {
         Ok(phase)
     }
 
-    /// Loggers number their lines, and stamp them in many notations.
+    /// Makes a remark of a logger's index, such as `"seq":7`, and of its time in an unknown notation.
     fn demote_foreign_fields(&self, tree: &Tree<'_>, leaves: &mut [Leaf]) {
         for leaf in leaves {
             let field = &self.catalogue.fields[leaf.field];
             let cell = &tree[leaf.node].cell;
+            // A renamed field, a column of a table and a name of Jepsen's are taken as meant.
             let is_foreign = || field.rank > 0 && !cell.is_bare() && !field.has_usual_name();
 
             let is_unused = match leaf.role {
@@ -200,6 +209,7 @@ impl Proposer {
         }
     }
 
+    /// Fails unless an operation has a start, or an end and a duration.
     fn expect_start(&self, tree: &Tree<'_>, leaves: &[Leaf]) -> Result<(), Problem> {
         let has = |column| self.catalogue.filled(tree, leaves, Role::Of(column)).is_some();
         if has(Column::Start) || has(Column::End) && has(Column::Duration) {

@@ -22,17 +22,20 @@ const MAX_INNER: usize = 8;
 impl Survey {
     pub(super) fn list_alternatives(&mut self, history: &History, totals: &Totals) {
         let as_key = if totals.have_keys { KEY_PART } else { "key" };
+        // Only fields with several contents are tried.
         let varying = self.fields.iter().filter(|field| field.standing != Standing::Remark && field.varies());
         self.alternatives = varying.flat_map(|field| field.alternatives(history, as_key)).collect();
     }
 }
 
 impl UnusedField {
+    /// A question with the meanings to try, or for an object one about each field in it.
     fn alternatives(&self, history: &History, as_key: &'static str) -> Vec<OpenQuestion> {
         let question = |path: &str, meanings: &[&'static str]| {
             let finding = format!("the field `{path}` was ignored");
             OpenQuestion::new(finding, path, IGNORED, meanings).in_line(self.at).only_for(self.objects.clone())
         };
+
         if !self.inner.is_empty() {
             let of_inner = |(path, is_truth): &(String, bool)| {
                 let meanings: &[_] = if *is_truth { &AS_OUTCOME } else { &[as_key, AS_ANSWER] };
@@ -60,6 +63,7 @@ pub(super) fn inner_fields(content: &str) -> Vec<(String, bool)> {
     fn collect(path: &str, value: &serde_json::Value, found: &mut Vec<(String, bool)>) {
         match value.as_object() {
             Some(fields) => fields.iter().for_each(|(name, inner)| collect(&format!("{path}.{name}"), inner, found)),
+            // Each path begins with a dot.
             None if found.len() < MAX_INNER => found.push((path[1..].to_owned(), value.is_boolean())),
             None => {}
         }

@@ -73,6 +73,7 @@ impl Field {
 }
 
 impl Catalogue {
+    /// The leaves for the top-level fields of a record.
     pub(crate) fn outermost(&mut self, tree: &mut Tree<'_>, has_operations: bool, renaming: &Renaming) -> Vec<Leaf> {
         self.has_operations = has_operations;
         let mut leaves = Vec::with_capacity(16);
@@ -108,6 +109,7 @@ impl Catalogue {
         fitting.fold(problem.into(), |problem: Problem, leaf| problem.or_rename([(&self.fields[leaf.field].path, new)]))
     }
 
+    /// Opens an object such as `"timing":{"start":1,"end":2}`.
     pub(crate) fn open_times(&mut self, tree: &mut Tree<'_>, leaves: &mut Vec<Leaf>, renaming: &Renaming) {
         self.open(tree, leaves, renaming, &|field, _| (field.role == Role::Times).then_some(Place::Top));
     }
@@ -120,15 +122,19 @@ impl Catalogue {
             function.is_some_and(|word| StoreFunction::named(renaming.function(&word).unwrap_or(&word)).is_some());
 
         self.open(tree, leaves, renaming, &|field, inner| {
+            // Beside a function, an object without a key or a value is itself the value: `{"to":"b","amount":10}`.
             let is_request = || !has_function || inner.is_empty() || has_key_or_value(inner, renaming);
             match field.role {
+                // `"op":{"type":"put","key":"x"}`
                 Role::Of(Column::Function) => Some(Place::Request),
                 Role::Arguments if is_of_store || is_request() => Some(Place::Request),
                 Role::Of(Column::Value) if field.name.eq_ignore_ascii_case("input") && is_request() => {
                     Some(Place::Request)
                 }
                 Role::Times => Some(field.place),
+                // An inner field was renamed by its path: `header.revision=revision`.
                 Role::None | Role::Ignored | Role::Remark if renaming.reaches_into(&field.path) => Some(field.place),
+                // An inner field was renamed by its name alone: `ver=version`.
                 Role::None if inner.iter().any(|(name, _)| renaming.new_name(name).is_some()) => Some(field.place),
                 _ => None,
             }
@@ -152,6 +158,7 @@ impl Catalogue {
 
         let [key, value] = [Column::Key, Column::Value].map(Role::Of);
         let with_key: &[Role] = match StoreFunction::named(function) {
+            // A set has this function too, and there the argument is an element.
             _ if function == "remove" => &[],
             Some(Get | Exists | Delete) => &[key],
             Some(Put | Swap | PutIfAbsent | Append) => &[key, value],
@@ -161,17 +168,21 @@ impl Catalogue {
         let roles = match items.len() {
             0 => &[],
             count if count == with_key.len() => with_key,
+            // `set ["x","b","EX",60]`: an option may change the meaning of the call.
             count if count > with_key.len() && !with_key.is_empty() => {
-                let (most, advice) = (with_key.len(), "record each option in a field of its own, or write a mapping");
+                let most = with_key.len();
+                let advice = "record each option in a field of its own, or write a mapping";
                 return Err(format!("found {count} arguments of {function}: expected at most {most}; {advice}").into());
             }
             1 => &[value][..],
+            // The whole list is the value.
             _ => return Ok(()),
         };
 
         self.fields[list.field].is_opened = true;
-        leaves[at].role = Role::Blank;
-        if !roles.is_empty() {
+        if roles.is_empty() {
+            leaves[at].role = Role::Blank;
+        } else {
             leaves.remove(at);
         }
         for (node, role) in items.zip(roles) {
@@ -196,6 +207,7 @@ impl Catalogue {
         self.open(tree, leaves, renaming, &|field, inner| {
             let is_reply = match (field.role, field.place) {
                 (Role::Of(Column::Result), Place::Top) => call.is_reply(field, inner, renaming),
+                // An object inside the reply is opened only for a renamed field.
                 (Role::None | Role::Ignored, Place::Reply) => renaming.reaches_into(&field.path),
                 _ => false,
             };
@@ -221,6 +233,7 @@ impl Catalogue {
                 continue;
             };
 
+            // `at` stays: it now holds the next leaf, or a blank one. Inner fields go to the end, and get their own turn.
             self.fields[field].is_opened = true;
             if children.is_empty() {
                 leaves[at].role = Role::Blank;
@@ -231,6 +244,7 @@ impl Catalogue {
         }
     }
 
+    /// The leaf for a node, whose field is added if it is new. `None` for an unknown field in a full catalogue.
     fn leaf(
         &mut self,
         outer: Option<usize>,
@@ -259,6 +273,7 @@ impl Catalogue {
         Some(Leaf { node, field, role: self.fields[field].role })
     }
 
+    /// Gives a new field its role and its rank. `written` is its name in the source.
     fn describe(
         &self,
         outer: Option<usize>,
@@ -268,18 +283,22 @@ impl Catalogue {
         renaming: &Renaming,
     ) -> Field {
         let around = outer.map(|outer| &self.fields[outer]);
-        let (path, new) = match around {
+        let (path, new_name) = match around {
             Some(around) => (format!("{}.{written}", around.path), renaming.nested(&around.path, written)),
             None => (written.to_owned(), renaming.new_name(written)),
         };
-        let name = new.unwrap_or(written).to_owned();
+        let name = new_name.unwrap_or(written).to_owned();
 
+        // Jepsen's tests add fields of their own to events. These are listed, but never asked about.
         let is_beside_jepsen = cell.is_edn() && predictions::Field::named(&name).is_none() && name != "error";
         let role = match (around.map(|around| around.role), Role::in_layout(&name, place, self.has_operations)) {
+            // A field in an ignored object is ignored too, unless it was renamed by its whole path.
             (Some(around @ (Role::Ignored | Role::Remark)), _) if renaming.new_name(&path).is_none() => around,
-            (_, role) if new.is_some() => role,
+            (_, role) if new_name.is_some() => role,
+            // An unknown object was opened only for its renamed fields.
             (Some(Role::None), _) => Role::None,
             (_, role @ Role::Slot(_)) => role,
+            // The records of etcd's tests have `Metadata` beside `Input` and `Output`.
             _ if is_beside_jepsen || path == "Metadata" => Role::Remark,
             _ if path == "v" && self.has_logger_version => Role::None,
             // Beside an operation, the name alone is too vague to overrule its outcome.
@@ -299,13 +318,18 @@ impl Catalogue {
             is_shared: false,
             inner: FxHashMap::default(),
         };
+
         field.rank = match (place, role) {
-            _ if new.is_some() => 0,
+            _ if new_name.is_some() => 0,
+            // `Input.Key` wins over a `key` beside the request.
             (Place::Request, Role::Of(Column::Key | Column::Value)) if self.has_operations => 1,
+            // In an event, `f` wins over `op`.
             (Place::Top, _) if !self.has_operations && field.has_usual_name() => 1,
             // Loggers and web servers use these names, too.
             _ if ["v", "k", "object", "method", "action", "thread", "session", "sid"].contains(&&*field.name) => 4,
+            // `Input.Name` or `Input.Client` may be a mere argument, unlike `Input.Op`.
             (Place::Request, _) if Column::from_name(&field.name) != Some(Column::Function) => 5,
+            // `args` is the value only if no other field is.
             (_, Role::Arguments) => 5,
             (Place::Top, _) => 2,
             _ => 3,
@@ -328,13 +352,17 @@ impl Call<'_> {
         let names = inner.iter().map(|(name, _)| renaming.nested(&result.path, name).unwrap_or(name));
         let mut roles = names.map(|name| Role::new(name, Place::Reply));
 
+        // These may also answer with a map of keys to values. A reply has a list, a result or an error.
         if matches!(StoreFunction::named(self.function), Some(StoreFunction::Scan | StoreFunction::GetMany)) {
             return roles.any(|role| matches!(role, Role::Of(Column::Result | Column::Error) | Role::Unknown))
                 || inner.iter().any(|(_, cell)| cell.is_list());
         }
+
+        // A recorder that wraps its requests wraps its replies too, and the answer of a put is no document.
         if self.has_request || !has_result(self.function) || renaming.reaches_into(&result.path) {
             return true;
         }
+        // One unknown name shows a document: `{"value":7,"owner":"a"}`.
         if roles.clone().any(|role| role == Role::None) {
             return false;
         }

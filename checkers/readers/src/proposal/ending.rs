@@ -27,22 +27,18 @@ pub(super) struct Ending<'a> {
 }
 
 impl Ending<'_> {
-    /// Returns `None` for an unknown status.
+    /// The outcome, and a question if it rests on a guess. Returns `None` for an unknown status.
     pub(crate) fn answer(&self, renaming: &Renaming) -> Option<(Answer, Option<OpenQuestion>)> {
         if self.status.is_none() && self.error.is_none() {
             return Some((Answer::Ok, None));
         }
 
-        let word = self.status.map(|word| match truth_of(word).filter(|_| self.is_truth) {
+        // In a flag, 0 is false. As a status, it is the success of gRPC.
+        let word = self.status.map(|word| match truth_of(word) {
             _ if let Some(new) = renaming.outcome(word) => new,
-            Some(truth) => {
-                if truth {
-                    "true"
-                } else {
-                    "false"
-                }
-            }
-            None => word,
+            Some(true) if self.is_truth => "true",
+            Some(false) if self.is_truth => "false",
+            _ => word,
         });
         let stated = word.map_or(Some(Answer::Ok), Answer::named)?;
 
@@ -51,7 +47,8 @@ impl Ending<'_> {
             stated == Answer::Ok
                 || word.is_some_and(|word| ["false", "failed", "failure", "error"].contains(&&*plain(word)))
         };
-        let (answer, word) = match self.error.map(|error| (error, cause(error, self.function, renaming))) {
+        let (answer, reason) = match self.error.map(|error| (error, cause(error, self.function, renaming))) {
+            // `status=ok error=timeout`
             Some((error, Some(cause @ (Answer::Unknown | Answer::Failed))))
                 if stated == Answer::Ok && self.status.is_some() && renaming.error(error).is_none() =>
             {
@@ -59,7 +56,9 @@ impl Ending<'_> {
             }
             // Whatever the user says that false means, it is only padding beside a timeout.
             Some((_, Some(Answer::Unknown))) if self.is_truth => (Answer::Unknown, None),
+            // `ok=false error="disk full"`: the operation may have taken effect.
             Some((error, None)) if is_vague() => return Some((Answer::Unknown, Some(unexplained(error)))),
+            // `error="404 page not found"`
             Some((error, Some(Answer::NotFound)))
                 if is_vague() && may_miss_more(error) && renaming.error(error).is_none() =>
             {
@@ -68,15 +67,18 @@ impl Ending<'_> {
                 let (answer, _) = self.for_function(Answer::NotFound, None);
                 return Some((answer, Some(question)));
             }
+            // `ok=false error=conflict`
             Some((error, Some(cause))) if is_vague() => (cause, renaming.error(error).is_none().then_some(error)),
+            // `get status=fail error=not-found`: a lost key would pass if this read counted as failed.
             Some((error, Some(Answer::NotFound))) if stated == Answer::Failed && self.is_get() => {
                 let finding = format!("a read failed with `{error:.80}`, and was taken to have found no key");
                 let question = OpenQuestion::new(finding, telling_part(error), "not-found", &["fail"]);
                 return Some((Answer::NotFound, renaming.error(error).is_none().then_some(question)));
             }
+            // The status decides. `fail` and renamed words leave nothing to ask.
             _ => (stated, self.status.filter(|word| *word != "fail" && renaming.outcome(word).is_none())),
         };
-        Some(self.for_function(answer, word))
+        Some(self.for_function(answer, reason))
     }
 
     /// Notes a status that neither an error nor the user explains. `name` is that of its field.
@@ -86,6 +88,7 @@ impl Ending<'_> {
         match self.is_truth {
             _ if renaming.outcome(status).is_some() => {}
             false => statuses.add_code(status, at),
+            // The false of a lookup or a delete may be a missing key.
             true if is_lookup(self.function) => statuses.add_flag(name, status, Flagged::Lookup { has_value }, at),
             true if StoreFunction::named(self.function) == Some(Delete) => {
                 statuses.add_flag(name, status, Flagged::Delete, at)
@@ -124,7 +127,8 @@ impl Ending<'_> {
         StoreFunction::named(self.function) == Some(StoreFunction::Get)
     }
 
-    /// `word` is the reason for a failure, unless the user has said what it means.
+    /// Adapts an answer to what the function can do. `word` is the reason for a failure, unless the user has said what
+    /// it means.
     fn for_function(&self, answer: Answer, word: Option<&str>) -> (Answer, Option<OpenQuestion>) {
         let function = StoreFunction::named(self.function);
         let may_have_condition = function.is_some_and(|one| !one.is_read());
@@ -134,6 +138,7 @@ impl Ending<'_> {
         };
 
         match answer {
+            // `cas ok=false` or `put status=409`
             Answer::Failed if may_have_condition && let Some(word) = word.filter(may_refuse) => {
                 let finding =
                     format!("`{word}` was taken to say that the condition of a {} did not hold", self.function);
@@ -157,7 +162,9 @@ impl Ending<'_> {
                 let finding = format!("`{word:.80}` was taken to say that a {} found no key", self.function);
                 (answer, Some(OpenQuestion::new(finding, telling_part(word), "not-found", &["not-applied"])))
             }
+            // For these, a missing key is an answer.
             Answer::NotFound if has_result(self.function) || function == Some(StoreFunction::Delete) => (answer, None),
+            // Only a write to a store has a condition. A refused get or `enqueue` has just failed.
             Answer::NotFound | Answer::NotApplied if !may_have_condition => (Answer::Failed, None),
             _ => (answer, None),
         }
@@ -170,11 +177,13 @@ pub(super) fn test_of_error(error: &str, function: &str, renaming: &Renaming) ->
     let means_the_same =
         |part: &str| part.len() > 2 && part != error && ErrorMeaning::new(part, function, renaming) == whole;
 
+    // A known cause may stand anywhere in the text: `timeout` in `read tcp 10.0.0.1:80: i/o timeout`.
     let is_understood = whole.is_error && (whole.cause.is_some() || whole.is_no_answer);
     if is_understood && let Some(phrase) = shortest_phrase(error, means_the_same) {
         return Test::Contains(phrase);
     }
 
+    // Otherwise a beginning has to do, or the whole text.
     let before_digits = error.split(|char: char| char.is_ascii_digit()).next().unwrap_or(error);
     let first_word = error.split(' ').next().unwrap_or(error);
     match [before_digits, telling_part(error), first_word].into_iter().find(|prefix| means_the_same(prefix)) {
@@ -220,6 +229,7 @@ fn shortest_phrase(error: &str, fits: impl Fn(&str) -> bool) -> Option<String> {
     None
 }
 
+/// The outcome that an error shows. `None` if it is not understood.
 fn cause(error: &str, function: &str, renaming: &Renaming) -> Option<Answer> {
     let may_miss_key = || StoreFunction::named(function) != Some(StoreFunction::Put) && mentions_absence(error);
     match Answer::named(error) {
@@ -227,6 +237,7 @@ fn cause(error: &str, function: &str, renaming: &Renaming) -> Option<Answer> {
         Some(Answer::NotFound) => Some(Answer::NotFound),
         // The word for a timeout may be a part of the key, or name an option.
         _ if is_only_no_answer(error) && !may_miss_key() => Some(Answer::Unknown),
+        // These say that there was an error, but not which.
         _ if ["true", "error", "fail", "failed", "failure"].contains(&&*plain(error)) => None,
         named => named,
     }
@@ -248,6 +259,7 @@ fn unexplained(error: &str) -> OpenQuestion {
 pub(super) fn telling_part(error: &str) -> &str {
     const MIN_LENGTH: usize = 12;
     const MAX_LENGTH: usize = 60;
+
     let ends = |(at, char): &(usize, char)| {
         *at > 0 && (*char == ',' || char.is_control())
             || *at >= MAX_LENGTH

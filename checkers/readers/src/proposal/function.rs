@@ -118,11 +118,13 @@ impl Function {
         let is_of_set = matches!(&*self.name, "add" | "remove");
         let role = match renaming.within(&self.name, &field.path) {
             _ if matches!(leaf.role, Role::Naming | Role::Blank) => return leaf.role,
-            // All results of a function show what `result` means in it.
+            // `delete:deleted=existed`. But `put:result=previous` becomes an entry of `results`, so the field keeps its role.
             Some(new) if field.path != "result" || new == IGNORED => match Role::new(new, field.place) {
+                // A set says in its result whether it has changed.
                 Role::Detail(APPLIED) if is_of_set => Role::Of(Column::Result),
                 role => role.within(self.of_store, new, field.place),
             },
+            // `put:result=status`
             _ if leaf.role == Role::Of(Column::Result) && renaming.has_status_in_result(&self.name) => {
                 Role::Of(Column::Type)
             }
@@ -136,15 +138,17 @@ impl Function {
 
     /// Counts the leaves of a record. Returns true if the mapping needs another entry.
     pub(crate) fn note_uses(&mut self, tree: &Tree<'_>, leaves: &[Leaf], phase: Phase) -> bool {
-        let mut is_new = false;
         self.successes += u64::from(phase == Phase::Ended(Answer::Ok));
+
+        let mut is_new = false;
         for leaf in leaves {
             let known = self.uses.iter().position(|one| one.field == leaf.field && one.role == leaf.role);
             let at = known.unwrap_or_else(|| {
                 self.uses.push(Use::new(leaf, tree[leaf.node].cell.is_bare()));
                 self.uses.len() - 1
             });
-            is_new |= known.is_none() | self.uses[at].note(tree, leaf, phase);
+            let has_new_content = self.uses[at].note(tree, leaf, phase);
+            is_new |= known.is_none() || has_new_content;
         }
         is_new
     }
@@ -177,17 +181,20 @@ impl Use {
         self.is_in_invocations |= phase == Phase::Invoked;
         self.successes += u64::from(phase == Phase::Ended(Answer::Ok));
 
+        // Only a detail needs more than its first content: a `version` that never varies may be that of a program.
         if (self.first.is_none() || matches!(self.role, Role::Detail(_))) && !cell.is_null() {
             let content = cell.text();
             self.varies |= *self.first.get_or_insert_with(|| content.to_string()) != content;
             self.is_number &= content.is_empty() || content.parse::<u64>().is_ok();
 
+            // The user may translate such words: `mode=if_absent,NX=true`.
             let is_flag = matches!(self.role, Role::Detail(detail) if Detail::is_flag(detail));
             let is_new_word = || truth_of(&content).is_none() && self.words.iter().all(|word| *word != content);
             if is_flag && self.words.len() < MAX_WORDS && is_new_word() {
                 self.words.push(content.into_owned());
             }
         }
+
         before != (self.is_ever_set, self.is_ever_empty, self.words.len())
     }
 }

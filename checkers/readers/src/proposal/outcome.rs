@@ -93,9 +93,10 @@ pub(super) struct Evidence<'a, 'r> {
 }
 
 impl Proposer {
-    /// Finds the type of an event. Loggers have fields such as `event` and `type` too, which lose their role.
+    /// Finds the type of an event. If several fields name one, the best ranked counts, unless it leaves room for a
+    /// failure that another names.
     pub(super) fn event_type(&self, tree: &Tree<'_>, leaves: &mut [Leaf]) -> Result<Stated, Problem> {
-        // In a table, a column `phase` may stand beside a column `status` with the type.
+        // Only in a table may a `status` or an `outcome` hold the type, and there it comes after a `phase` or a `type`.
         let is_bare = leaves.iter().any(|leaf| tree[leaf.node].cell.is_bare());
         let types = leaves
             .iter()
@@ -104,15 +105,16 @@ impl Proposer {
             .filter(|(field, _)| is_bare || !field.names_outcome());
 
         let named = types.clone().filter_map(|(field, cell)| Some((field, Stated::from_cell(cell, &self.renaming)?)));
-        let Some((_, first)) = named.clone().min_by_key(|(field, _)| (field.names_outcome(), field.rank)) else {
+        let Some((_, best)) = named.clone().min_by_key(|(field, _)| (field.names_outcome(), field.rank)) else {
             return Err(without_type(types));
         };
 
-        let may_fail = first == Stated::End || is_bare && first == Stated::Type(EventType::Ok);
+        // `phase=response status=fail`
+        let may_fail = best == Stated::End || is_bare && best == Stated::Type(EventType::Ok);
         if may_fail && let Some(failure) = named.map(|(_, other)| other).find(|other| other.is_failure()) {
             return Ok(failure);
         }
-        Ok(first)
+        Ok(best)
     }
 }
 
@@ -141,9 +143,11 @@ impl<'a, 'r> Evidence<'a, 'r> {
                 (Phase::Ended(answer), lacks)
             }
         };
+
         function.states_outcome =
             self.clues.iter().any(|clue| clue.leaf.role.is_status() && !self.names_only_end(&clue.leaf));
 
+        // Most records state their outcome as an earlier one did.
         let is_same = |known: &Statement| {
             let matches = |((field, test), clue): (&(usize, Test), &Clue)| {
                 *field == clue.leaf.field && test.holds(Some(self.cell(&clue.leaf)))
@@ -168,6 +172,7 @@ impl<'a, 'r> Evidence<'a, 'r> {
         Ok((phase, true))
     }
 
+    /// The test by which a rule recognises a clue in other records.
     fn test_of(&self, clue: &Clue, function: &Function) -> Test {
         let content = self.cell(&clue.leaf).text();
         match &clue.test {
@@ -189,6 +194,7 @@ impl<'a, 'r> Evidence<'a, 'r> {
         self.catalogue.filled(self.tree, leaves, role).copied()
     }
 
+    /// Notes that the outcome depends on a leaf, so that its rule tests it.
     fn consult(&mut self, leaf: Leaf, test: Option<Test>) {
         self.clues.push(Clue { leaf, test, is_ignored: false });
     }
@@ -197,6 +203,7 @@ impl<'a, 'r> Evidence<'a, 'r> {
         question.into().into_iter().for_each(|question| self.survey.ask(self.at, question));
     }
 
+    /// True for a field of an event that holds a type such as `ok` or `request`. A `result` with such a word is none.
     fn names_type(&self, leaf: &Leaf) -> bool {
         let word = self.cell(leaf).text();
         let word = self.renaming.of(&word);
@@ -206,6 +213,7 @@ impl<'a, 'r> Evidence<'a, 'r> {
             && event_type::spelled(word).or_else(|| event_type::of_phase(word)).is_some()
     }
 
+    /// True for a type such as `return`, which does not say how the operation ended.
     fn names_only_end(&self, leaf: &Leaf) -> bool {
         self.stated.is_some() && event_type::is_end(self.renaming.of(&self.cell(leaf).text()))
     }
@@ -222,6 +230,7 @@ impl<'a, 'r> Evidence<'a, 'r> {
         phase
     }
 
+    /// The outcome of a whole operation or of a completion, and the part that its record lacks.
     fn answer(&mut self, function: &Function, leaves: &mut [Leaf]) -> Result<(Answer, Option<Lack>), Problem> {
         self.drop_padded_flags(function, leaves);
         self.find_outcome_in_result(function, leaves);
@@ -229,17 +238,23 @@ impl<'a, 'r> Evidence<'a, 'r> {
 
         let error = self.filled(leaves, ERROR);
         error.into_iter().for_each(|leaf| self.consult(leaf, None));
-        let text = error.map(|leaf| self.cell(&leaf).text());
-        let text = text.as_deref().map(|text| text.trim_start_matches(':')).filter(|text| is_error(text));
-        let plain = Ending { function: &function.name, status: None, is_truth: false, error: text };
+        let error_text = error.map(|leaf| self.cell(&leaf).text());
+        let error_text = error_text
+            .as_deref()
+            .map(|error_text| error_text.trim_start_matches(':'))
+            .filter(|error_text| is_error(error_text));
+        // Each status is judged together with this error.
+        let base = Ending { function: &function.name, status: None, is_truth: false, error: error_text };
 
         let mut answer = match self.stated {
-            Some(Stated::Type(stated)) => self.beside_type(stated, plain, error, &statuses, leaves),
-            _ => self.worst(function, plain, &statuses, leaves),
+            Some(Stated::Type(stated)) => self.beside_type(stated, base, error, &statuses, leaves),
+            _ => self.worst(function, base, &statuses, leaves),
         };
-        if answer == Answer::Failed && text.is_none() && self.is_refused(function, leaves) {
+        if answer == Answer::Failed && error_text.is_none() && self.is_refused(function, leaves) {
             answer = Answer::NotApplied;
         }
+
+        // `unknown=true` and `answered=false` overrule every other field.
         if let Some(flag) = self.filled(leaves, Role::Unknown) {
             let is_set = !self.cell(&flag).is_zero() && truth_of(&self.cell(&flag).text()) != Some(false);
             self.consult(flag, is_set.then_some(Test::Zero(false)));
@@ -248,21 +263,19 @@ impl<'a, 'r> Evidence<'a, 'r> {
         }
 
         if self.stated.is_none() && self.lacks_end(leaves) {
-            self.doubt_answer_without_end(function, answer, text.is_some(), &statuses, leaves)?;
+            self.doubt_answer_without_end(function, answer, error_text.is_some(), &statuses, leaves)?;
+            // An end of `NO_RETURN` is a clue already. Otherwise the rule must test that the end is missing.
             return Ok((Answer::Unknown, (!self.clues.iter().any(Clue::is_end)).then_some(Lack::End)));
         }
         Ok(if answer == Answer::Ok { self.without_result(function, leaves) } else { (answer, None) })
     }
 
+    /// Takes the role from a false flag of success that is only padding in this function.
     fn drop_padded_flags(&mut self, function: &Function, leaves: &mut [Leaf]) {
-        let mut padded = function.uses_with(SUCCESS).filter(|one| one.treatment == Treatment::Padding).peekable();
-        padded.peek().is_some().then(|| {
-            for one in padded {
-                let flags =
-                    leaves.iter_mut().filter(|leaf| leaf.field == one.field && self.tree[leaf.node].cell.is_zero());
-                flags.for_each(|leaf| leaf.role = Role::Blank);
-            }
-        });
+        for one in function.uses_with(SUCCESS).filter(|one| one.treatment == Treatment::Padding) {
+            let flags = leaves.iter_mut().filter(|leaf| leaf.field == one.field && self.tree[leaf.node].cell.is_zero());
+            flags.for_each(|leaf| leaf.role = Role::Blank);
+        }
     }
 
     /// In `{"value":1,"result":"ok"}`, the result is the outcome, because another field has the value.
@@ -271,22 +284,24 @@ impl<'a, 'r> Evidence<'a, 'r> {
         let word = self.cell(&result).text();
         let is_word = word.starts_with(char::is_alphabetic) || word.contains(' ');
         let has_meaning = self.renaming.of_result(&function.name).is_some();
+        // A swap returns the previous value, which may be any word.
         if !is_word || has_meaning || function.of_store == Some(StoreFunction::Swap) {
             return;
         }
 
         let is_renamed = self.renaming.outcome_of_result(&word).is_some();
         let is_known = || truth_of(&word).is_none() && Answer::named(&word).is_some();
-        let has_type = matches!(self.stated, Some(Stated::Type(_)));
-        let value = if function.has_input { None } else { self.catalogue.best(self.tree, leaves, VALUE).copied() };
         let has_status = leaves.iter().any(|leaf| leaf.role.is_status() && !self.names_only_end(leaf));
+        // The other field that may hold the answer. An input is none, and neither is a null beside a status.
+        let value = if function.has_input { None } else { self.catalogue.best(self.tree, leaves, VALUE).copied() };
         let value = value.filter(|leaf| !self.cell(leaf).is_null() || !has_status);
 
         let is_outcome = if has_result(&function.name) {
+            // A read may return any word, so its answer must be elsewhere, or the user must have named the word.
             value.is_some() && (is_renamed || is_known()) || is_renamed && !has_status
         } else {
             // Redis answers OK, or nothing if a condition did not hold.
-            is_renamed || !has_type && !word.eq_ignore_ascii_case("ok") && is_known()
+            is_renamed || !self.has_type() && !word.eq_ignore_ascii_case("ok") && is_known()
         };
         if !is_outcome {
             if function.of_store == Some(StoreFunction::Get) && self.renaming.new_name(&word).is_none() {
@@ -295,6 +310,7 @@ impl<'a, 'r> Evidence<'a, 'r> {
             return;
         }
 
+        // After `put value=done`, the `result=done` of another put may be the previous value.
         if !word.eq_ignore_ascii_case("ok") && self.renaming.within(&function.name, "result").is_none() {
             let finding = format!(
                 "the result `{word:.40}` of {} was taken as its outcome, but it is also a value",
@@ -303,6 +319,8 @@ impl<'a, 'r> Evidence<'a, 'r> {
             let question = OpenQuestion::for_result(finding, &function.name, STATUS, &["value", "previous"]);
             self.survey.ask_if_written(&word, true, self.at, question.at_stake(Stake::Open, Stake::Open));
         }
+
+        // The rule is only for records with that other field.
         if let Some(value) = value
             && has_result(&function.name)
         {
@@ -311,6 +329,7 @@ impl<'a, 'r> Evidence<'a, 'r> {
         leaves.iter_mut().filter(|leaf| leaf.node == result.node).for_each(|leaf| leaf.role = TYPE);
     }
 
+    /// Asks about a read that returns a word such as `NotFound` or `timeout`, if no operation writes that word.
     fn doubt_value_of_read(&mut self, function: &Function, word: &str) {
         if !word.contains(|char: char| char.is_ascii_digit())
             && matches!(Answer::named(word), Some(Answer::NotFound | Answer::Unknown))
@@ -331,6 +350,7 @@ impl<'a, 'r> Evidence<'a, 'r> {
                 || Answer::named(this.renaming.outcome(word).unwrap_or(word)).is_some()
         };
         let is_stated = |this: &Self, leaf: &Leaf| leaf.role.is_status() && !this.cell(leaf).is_empty();
+        // A `type` may mean something else in an event, beside a known outcome, or in a record with inner objects.
         let has_other_use = self.stated.is_some()
             || leaves
                 .iter()
@@ -341,28 +361,33 @@ impl<'a, 'r> Evidence<'a, 'r> {
         for leaf in leaves.iter_mut().filter(|leaf| leaf.role.is_status()) {
             let field = self.field(leaf);
             let word = self.cell(leaf).text();
-            let is_certain = field.names_outcome() || self.stated.is_some() && leaf.role == SUCCESS;
+            let must_be_outcome = field.names_outcome() || self.stated.is_some() && leaf.role == SUCCESS;
 
             if word.is_empty() {
                 has_blank = true;
-            } else if self.names_type(leaf) && (!is_certain || self.names_only_end(leaf)) {
+            } else if self.names_type(leaf) && (!must_be_outcome || self.names_only_end(leaf)) {
+                // `"type":"ok"`: the type of the event, which is known already.
                 self.consult(*leaf, None);
             } else if is_known(self, leaf)
-                && (self.stated.is_none() || is_certain || field.role != TYPE || field.place != Place::Top)
+                && (self.stated.is_none() || must_be_outcome || field.role != TYPE || field.place != Place::Top)
             {
+                // `"status":404`. A `result` that holds the outcome is not passed on as the answer.
                 self.clues.push(Clue { leaf: *leaf, test: None, is_ignored: field.role == RESULT });
                 statuses.push(*leaf);
-            } else if is_certain && matches!(self.stated, Some(Stated::Type(_))) {
+            } else if must_be_outcome && matches!(self.stated, Some(Stated::Type(_))) {
+                // `"type":"ok","status":"cached"`: the type decides.
                 self.doubt_outcome(leaf);
                 leaf.role = Role::Remark;
-            } else if is_certain || !has_other_use {
+            } else if must_be_outcome || !has_other_use {
                 let problem = Problem::from(format!("found `{word:.60}` in `{}`: expected {EXPECTED}", field.path));
-                return Err(if is_certain { problem } else { problem.or_rename([(&field.path, IGNORED)]) });
+                return Err(if must_be_outcome { problem } else { problem.or_rename([(&field.path, IGNORED)]) });
             } else {
+                // `"type":"write_ok"`
                 leaf.role = if self.stated.is_some() { Role::Blank } else { Role::None };
             }
         }
 
+        // With an empty outcome, an operation that has ended counts as a success only by default.
         if has_blank
             && statuses.is_empty()
             && self.filled(leaves, ERROR).is_none()
@@ -374,26 +399,29 @@ impl<'a, 'r> Evidence<'a, 'r> {
         Ok(statuses)
     }
 
+    /// True for an event with a type that says more than `return`.
     fn has_type(&self) -> bool {
         matches!(self.stated, Some(Stated::Type(_)))
     }
 
+    /// True for a whole operation with neither an end nor a duration.
     fn is_open(&self, leaves: &[Leaf]) -> bool {
         let has = |column| self.filled(leaves, Role::Of(column)).is_some();
         self.stated.is_none() && !has(Column::End) && !has(Column::Duration)
     }
 
     /// The worst of the outcomes that a record states.
-    fn worst(&mut self, function: &Function, plain: Ending<'_>, statuses: &[Leaf], leaves: &[Leaf]) -> Answer {
+    fn worst(&mut self, function: &Function, base: Ending<'_>, statuses: &[Leaf], leaves: &[Leaf]) -> Answer {
         let has_value = [VALUE, RESULT].into_iter().any(|role| self.filled(leaves, role).is_some());
         let mut endings = Vec::new();
         for leaf in statuses {
             let status = self.cell(leaf).text();
             let ending =
-                Ending { status: Some(status.trim_start_matches(':')), is_truth: leaf.role == SUCCESS, ..plain };
+                Ending { status: Some(status.trim_start_matches(':')), is_truth: leaf.role == SUCCESS, ..base };
 
             let field = self.field(leaf);
-            if ending.is_truth && field.place == Place::Reply && function.has_input && has_result(plain.function) {
+            // `{"Input":{"Op":"get"},"Output":{"Ok":false}}`
+            if ending.is_truth && field.place == Place::Reply && function.has_input && has_result(base.function) {
                 endings.extend(ending.answer_of_lookup(self.renaming));
             } else {
                 ending.note(&field.name, has_value, self.at, self.renaming, &mut self.survey.statuses);
@@ -403,13 +431,14 @@ impl<'a, 'r> Evidence<'a, 'r> {
 
         let worst = endings.into_iter().max_by_key(|(answer, _)| *answer);
         self.survey.statuses.has_stated |= matches!(worst, Some((Answer::Ok, _)));
-        let worst = worst.or_else(|| self.without_flag(function, plain)).or_else(|| plain.answer(self.renaming));
+        let worst = worst.or_else(|| self.without_flag(function, base)).or_else(|| base.answer(self.renaming));
 
         let (answer, question) = worst.unwrap_or((Answer::Unknown, None));
+        // Without an end, the outcome will be unknown anyway.
         if !self.is_open(leaves) {
             self.ask_about_ending(function, answer, question);
         }
-        if answer == Answer::NotFound && has_result(plain.function) {
+        if answer == Answer::NotFound && has_result(base.function) {
             self.unless_it_has_value(function, leaves)
         } else {
             answer
@@ -433,6 +462,8 @@ impl<'a, 'r> Evidence<'a, 'r> {
             None if !function.has_input => self.filled(leaves, VALUE),
             result => result,
         };
+
+        // The result may be the body of the error: `status=404 result=NoSuchKey`.
         match result.filter(|leaf| is_reliable && !self.cell(leaf).is_zero()) {
             Some(leaf) if !crate::words::mentions_absence(&self.cell(&leaf).text()) => {
                 self.consult(leaf, Some(Test::Zero(false)));
@@ -443,18 +474,20 @@ impl<'a, 'r> Evidence<'a, 'r> {
     }
 
     /// Go's `omitempty` leaves out a false flag, but other recorders leave out what they do not know.
-    fn without_flag(&mut self, function: &Function, plain: Ending<'_>) -> Option<(Answer, Option<OpenQuestion>)> {
-        if plain.error.is_some() {
+    fn without_flag(&mut self, function: &Function, base: Ending<'_>) -> Option<(Answer, Option<OpenQuestion>)> {
+        if base.error.is_some() {
             return None;
         }
 
         let flag = &self.catalogue.fields[function.omissible_flag?];
+        // `--rename omitted=zero`, `omitted=info` or `omitted=ignored`
         match self.renaming.new_name(OMITTED) {
-            Some(ZERO) => Ending { status: Some("false"), is_truth: true, ..plain }.answer(self.renaming),
+            Some(ZERO) => Ending { status: Some("false"), is_truth: true, ..base }.answer(self.renaming),
             Some("info") => Some((Answer::Unknown, None)),
             Some(_) => None,
             None => {
                 let mut question = OpenQuestion::for_omitted_part(&function.name, &flag.path, &Value::Bool(false));
+                // The event of a plain write says that it ended, and shows no refusal. So a violation stands.
                 if !function.is_conditional() && self.stated.is_some() {
                     question.for_invalid = Stake::Noted;
                 }
@@ -473,7 +506,8 @@ impl<'a, 'r> Evidence<'a, 'r> {
         let Some(flag) = flag.filter(|leaf| truth_of(&self.cell(leaf).text()) == Some(false)) else { return false };
         self.consult(flag, None);
 
-        let (name, path) = (&function.name, &self.field(&flag).path);
+        let name = &function.name;
+        let path = &self.field(&flag).path;
         if self.renaming.within(name, path).is_none() {
             let finding =
                 format!("a {name} that failed was taken to be refused by its condition, because `{path}` is false");

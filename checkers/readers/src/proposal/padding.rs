@@ -62,6 +62,7 @@ impl Proposer {
         self.decide(is_complete)
     }
 
+    /// Makes all decisions afresh, and returns a survey with their questions.
     fn decide(&mut self, is_complete: bool) -> Survey {
         self.survey = self.take_survey().into_contents();
         let uses = self.functions.iter_mut().flat_map(|function| &mut function.uses);
@@ -101,7 +102,7 @@ impl Proposer {
         uses.filter(move |(_, one)| one.field == field)
     }
 
-    /// Programs have versions and revisions too.
+    /// Decides whether a `version` or a `revision` is a counter of the store. If it is that of a program, it loses its role.
     fn settle_counter(&mut self, field: usize, is_complete: bool) {
         let known = &self.catalogue.fields[field];
         let Role::Detail(Detail::Answer(name @ ("version" | "revision"))) = known.role else { return };
@@ -113,12 +114,14 @@ impl Proposer {
         }
         let Some((_, first)) = uses.clone().next() else { return };
 
+        // Any of these is a sign of a counter. The version of a program is the same in all records, invocations included.
         let varies = uses.clone().any(|(_, one)| one.varies || one.first != first.first);
         let is_of_answer =
             (known.place != Place::Top || name == "revision") && uses.clone().any(|(_, one)| one.is_ever_set);
         let may_vary_later = !is_complete && !uses.clone().any(|(_, one)| one.is_in_invocations);
         let is_of_some = self.uses_of(field).count() < self.functions.len();
         let has_numbers = uses.into_iter().all(|(_, one)| one.is_number);
+
         if has_numbers && (varies || is_of_answer || may_vary_later || is_of_some) {
             let (owner, others): (_, &[_]) = match name {
                 "version" if known.place == Place::Reply => ("key", &[]),
@@ -135,6 +138,7 @@ impl Proposer {
         self.functions.iter_mut().for_each(|function| function.uses.retain(|one| one.field != field));
     }
 
+    /// Decides on the zeros of a field that the records of all functions have. One function alone shows no padding.
     fn settle_padding(&mut self, field: usize) {
         let mut functions = self.functions.iter().filter(|function| !function.is_fault);
         if functions.clone().count() < 2 || !functions.all(|function| self.always_has(function, field)) {
@@ -148,6 +152,7 @@ impl Proposer {
         }
     }
 
+    /// True if all records of a function may have a field. Of events, the invocations or all successes must have it.
     fn always_has(&self, function: &Function, field: usize) -> bool {
         let mut uses = function.uses.iter().filter(|one| one.field == field);
         uses.any(|one| self.has_operations || one.is_in_invocations || one.successes == function.successes)
@@ -197,6 +202,7 @@ impl Proposer {
         uses.for_each(|one| one.treatment = Treatment::Padding);
     }
 
+    /// Collects what all functions show about a field.
     fn shared(&self, field: usize) -> Shared {
         let is_get = |function: &&Function| function.of_store == Some(StoreFunction::Get);
         let mut of_gets = self.functions.iter().filter(is_get).flat_map(|function| &function.uses);
@@ -219,6 +225,7 @@ impl Proposer {
         // If all writes with a condition were refused, only other writes show the flag.
         let shows_nothing = function.is_conditional() && !has_outcomes(RESULT) && !has_outcomes(Role::Detail(APPLIED));
         let flag = match flag_of(function) {
+            // A read has no condition that an omitted flag could refuse.
             _ if function.of_store.is_some_and(StoreFunction::is_read) => None,
             None if shows_nothing => self.functions.iter().find_map(flag_of),
             flag => flag,
@@ -227,6 +234,7 @@ impl Proposer {
         let function = &mut self.functions[position];
         function.omissible_flag = flag;
 
+        // `op=get value=0 result=7`
         let has_results = function.uses_with(RESULT).any(|one| one.is_ever_set);
         if self.has_operations && has_results && is_lookup(&function.name) {
             let unset = function.uses.iter_mut().filter(|one| one.role == VALUE && !one.is_ever_set);
@@ -258,6 +266,7 @@ fn is_conditional(function: Option<StoreFunction>) -> bool {
 }
 
 impl Shared {
+    /// Decides on a field that is always zero in one function, and asks if a verdict may depend on that.
     fn decide(&self, function: &Function, one: &Use, subject: &str) -> (Zero, Option<OpenQuestion>) {
         let zero = one.first.as_deref().unwrap_or("nil");
         let is_false = zero.eq_ignore_ascii_case("false");
@@ -268,6 +277,7 @@ impl Shared {
 
         if !self.pads(one.role, &function.name) {
             let question = match one.role {
+                // `put ok=false` in every put, beside `get ok=true`
                 SUCCESS if is_false && self.may_pad_success(&function.name) => {
                     let question = ask("was taken to fail each write, but it may be padding", "success", IGNORED);
                     Some(question.at_stake(Stake::Tried, Stake::Tried))
@@ -280,10 +290,13 @@ impl Shared {
             return (Zero::Judged, question);
         }
 
+        // A null may be an answer, but a blank column is not.
         let is_blank = one.is_bare && one.first.is_none();
-        let stake = if is_blank { None } else { self.stake_if_judged(one.role, &function.name) };
-        match (one.role, stake) {
+        let stake_if_judged = if is_blank { None } else { self.stake_if_judged(one.role, &function.name) };
+        match (one.role, stake_if_judged) {
+            // `put if_value=null` in every put
             (Role::Detail(IF_VALUE), Some(_)) if !is_stated => (Zero::ListedPadding, None),
+            // `put if_revision=0`, `put existed=false` or `put previous=null` may be a bug that always happens.
             (Role::Detail(detail), Some(for_invalid)) if detail == PREVIOUS || is_stated && !detail.is_switch() => {
                 // Taking a write as refused could hide its loss.
                 let for_valid = if detail == APPLIED { Stake::Tried } else { Stake::None };
@@ -291,20 +304,25 @@ impl Shared {
                     ask(&format!("was judged, but it is always {zero} and may be padding"), detail.name(), IGNORED);
                 (Zero::Judged, Some(question.at_stake(for_valid, for_invalid)))
             }
+            // `if_absent=false` asks for nothing, and an empty field says nothing.
             (_, Some(_)) => (Zero::Padding, None),
+            // `result=false` refuses a write, though a put or an append is hardly refused every time.
             (RESULT, _) if is_false => {
                 let is_blind = matches!(function.of_store, Some(StoreFunction::Put | StoreFunction::Append));
                 let question = ask("was taken to refuse each write, but it may be padding", "result", IGNORED);
                 (Zero::Judged, is_blind.then(|| question.at_stake(Stake::Open, Stake::Tried)))
             }
+            // `delete found=false`, beside `get found=true`
             (Role::Detail(EXISTED), _) if is_false && function.of_store == Some(StoreFunction::Delete) => {
                 let question = ask("was taken as padding, because it is never true", IGNORED, EXISTED.name());
                 (Zero::ListedPadding, Some(question.at_stake(Stake::Noted, Stake::None)))
             }
+            // `put version=0` in a flat record may be the expected version.
             (VERSION, _) if zero == "0" && self.place == Place::Top && !function.is_conditional() => {
                 let question = ask("was ignored, because it is always 0", IGNORED, "if_version");
                 (Zero::ListedPadding, Some(question.at_stake(Stake::Tried, Stake::None)))
             }
+            // These could be conditions or answers too: `put prev=null`, `put expected=0`, `put found=false`.
             (Role::Detail(PREVIOUS), _) => (Zero::ListedPadding, None),
             (Role::Detail(Detail::Condition(_)), _) if is_stated && !has_result(&function.name) => {
                 (Zero::ListedPadding, None)
@@ -324,7 +342,8 @@ impl Shared {
         self.has_conditional && self.setters.iter().all(|setter| is_conditional(*setter))
     }
 
-    /// Returns `None` unless a write has a use for the zero of this field. Counters and etags of 0 were not recorded.
+    /// The stake for `invalid` if the zero of this field is judged, or `None` unless a write has a use for it. Counters and
+    /// etags of 0 were not recorded.
     fn stake_if_judged(&self, role: Role, name: &str) -> Option<Stake> {
         let Role::Detail(detail) = role else { return None };
         let function = StoreFunction::named(name).filter(|function| !function.is_read())?;
@@ -336,6 +355,7 @@ impl Shared {
                 let is_certain = has_own_name && function != StoreFunction::Delete;
                 Some(if is_certain { Stake::Noted } else { Stake::Tried })
             }
+            // `existed` is judged, but `found` may belong to the lookups.
             Detail::Condition(_) | EXISTED | APPLIED | PREVIOUS if has_own_name => Some(Stake::Tried),
             _ => None,
         }
@@ -348,9 +368,13 @@ impl Shared {
         let is_of_conditions = self.is_of_conditions();
 
         match role {
+            // A put may share the `Ok` or the `applied` of a cas.
             Role::Of(Column::Success) => self.place == Place::Reply && is_of_conditions && !is_conditional(function),
             Role::Detail(APPLIED) => is_of_conditions && !is_conditional(function),
+            // If another function sets `found`, a delete may not report it.
             Role::Detail(EXISTED) if function == Some(Delete) => !self.setters.is_empty(),
+            // If nothing sets it, it may be meant for deletes. Otherwise a get that returns values does not use it,
+            // unless an `exists` shows that reads do.
             Role::Detail(EXISTED) if function == Some(Get) => {
                 if self.setters.is_empty() {
                     self.has_delete
@@ -359,6 +383,7 @@ impl Shared {
                 }
             }
             Role::Detail(EXISTED) => function != Some(Exists),
+            // A cas always has a condition, a swap a previous value, and a get the version or etag of its key.
             Role::Detail(Detail::Condition(_)) => {
                 (self.has_conditional || !self.setters.is_empty()) && function != Some(Cas)
             }
@@ -369,9 +394,11 @@ impl Shared {
                 false
             }
             Role::Of(Column::Result) if matches!(name, "release" | "unlock") => false,
+            // A swap and an increment may really return 0, unlike other writes.
             Role::Of(Column::Result) => {
                 !has_result(name) && !function.is_some_and(|one| one == Swap || one.is_counting())
             }
+            // These need no value. But the `remove` of a set may be about the element 0.
             Role::Of(Column::Value) if self.place == Place::Request => {
                 function.is_some_and(|one| one.is_read() || one.is_counting() || one == Delete && name != "remove")
             }

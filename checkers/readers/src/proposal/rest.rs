@@ -15,7 +15,7 @@ use crate::question::{IGNORED, OpenQuestion, Stake};
 use crate::words::Answer;
 
 impl Proposer {
-    /// Returns the place at which each unused leaf is counted.
+    /// Counts the unused leaves of a record in the survey, and returns the counter of each.
     pub(super) fn survey_rest(
         &mut self,
         function: &mut Function,
@@ -28,10 +28,12 @@ impl Proposer {
             |column| self.catalogue.filled(tree, leaves, Role::Of(column)).map(|leaf| tree[leaf.node].cell.text());
         let is_fault = best(Column::Process).is_some_and(|process| process == "nemesis");
         function.is_fault = is_fault;
+
         // A write without a condition that is not applied has failed.
         let has_condition = function.is_conditional()
             || leaves.iter().any(|leaf| matches!(leaf.role, Role::Detail(Detail::Condition(_))));
         let has_failed = phase == Phase::Ended(Answer::NotApplied) && !has_condition;
+
         let has_both_times = best(Column::Start).is_some() && best(Column::End).is_some();
         let record = Context {
             at,
@@ -46,10 +48,12 @@ impl Proposer {
             let field = &self.catalogue.fields[leaf.field];
             let content = tree[leaf.node].cell.text();
             let standing = match leaf.role {
+                // The nemesis may record anything.
                 Role::None | Role::Ignored | Role::Remark if is_fault => Standing::Remark,
                 Role::Ignored | Role::Remark => Standing::Remark,
                 Role::Slot(Slot::Node) if tree[leaf.node].cell.is_nested() => Standing::Remark,
                 Role::Of(Column::Duration) if has_both_times => Standing::Remark,
+                // `get if_version=0` is padding.
                 Role::Unsuited if tree[leaf.node].cell.is_zero() => continue,
                 Role::None | Role::Unsuited => field.place.standing(),
                 _ if self.is_displaced(function, leaf, tree, leaves) => Standing::Displaced,
@@ -71,6 +75,7 @@ impl Proposer {
     /// True if another field with another content has taken the slot of this one.
     fn is_displaced(&self, function: &Function, leaf: &Leaf, tree: &Tree<'_>, leaves: &[Leaf]) -> bool {
         let rival = match leaf.role {
+            // In a flat lookup, `value` and `result` compete for the answer.
             Role::Of(Column::Value) if is_lookup(&function.name) && !function.has_input => {
                 let result = self.catalogue.filled(tree, leaves, Role::Of(Column::Result));
                 result.or_else(|| self.catalogue.filled(tree, leaves, leaf.role))
@@ -88,8 +93,9 @@ impl Proposer {
             && self.catalogue.fields[leaf.field].path != "v"
     }
 
-    /// The only number of an increment may also be its result.
+    /// The only number of an increment may also be its result: `op=incr value=5`.
     fn doubt_amount(&mut self, function: &Function, tree: &Tree<'_>, leaves: &[Leaf], at: usize) {
+        // The number of an `add` is its amount or its element.
         let is_counting = function.of_store.is_some_and(StoreFunction::is_counting) && function.name != "add";
         if !is_counting || !self.has_operations || function.has_input {
             return;

@@ -64,16 +64,21 @@ impl Place {
 }
 
 impl Role {
+    /// The role that a name suggests, before the function is known.
     pub(crate) fn new(name: &str, place: Place) -> Role {
         match (place, &*plain(name), Column::from_name(name)) {
             (_, IGNORED, _) => Role::Ignored,
             _ if name == KEY_PART => Role::KeyPart,
+            // `{"type":"put","key":"x"}`
             (Place::Request, "type" | "name" | "kind", _) => Role::Of(Column::Function),
+            // In a request, these bound a scan and are no times.
             (Place::Request, "start", _) => Role::Detail(Detail::Range("from")),
             (Place::Request, "end", _) => Role::Detail(Detail::Range("to")),
             (Place::Reply, "old" | "oldvalue", _) => Role::Detail(PREVIOUS),
             (Place::Reply | Place::Top, "unknown" | ANSWERED, _) => Role::Unknown,
+            // The `value` of a reply is what was read.
             (Place::Reply, _, Some(Column::Value)) | (Place::Reply, "values", _) => Role::Of(Column::Result),
+            // A reply has no conditions or bounds, only parts of an answer such as `version`.
             (Place::Reply, _, None) => match Detail::named(name) {
                 Some(detail @ Detail::Answer(_)) => Role::Detail(detail),
                 _ => Role::None,
@@ -82,6 +87,7 @@ impl Role {
             (_, "args" | "arguments" | "params", _) => Role::Arguments,
             (_, "old" | "oldvalue", _) => Role::Old,
             (_, "new" | "newvalue", _) => Role::New,
+            // Chronos's names for the transaction, its session, its start and its commit.
             (Place::Top, "id" | "tid", _) => Role::Id,
             (Place::Top, "sid", _) => Role::Of(Column::Process),
             (Place::Top, "sts", _) => Role::Snapshot,
@@ -89,6 +95,7 @@ impl Role {
             _ if holds_request(name) => Role::Arguments,
             _ if holds_operations(name) => Role::Steps,
             _ if holds_times(name) => Role::Times,
+            // A `version` in a request is a condition.
             (Place::Request, ..) => Detail::named(name).and_then(Detail::in_request).map_or(Role::None, Role::Detail),
             (Place::Top, ..) => Detail::named(name).map_or(Role::None, Role::Detail),
         }
@@ -102,6 +109,7 @@ impl Role {
             "node" => Some(Role::Slot(Slot::Node)),
             "rebalance-log" => Some(Role::Slot(Slot::Rebalances)),
             "kind" => Some(Role::Of(Column::Type)),
+            // Chronos records only whole operations.
             "sid" => Some(Role::None),
             _ => None,
         };
@@ -124,12 +132,15 @@ impl Role {
         };
 
         match (self, function) {
+            // `cas old=1 new=2` or `cas from=1 to=2`
             (Role::Old | Role::Detail(Detail::Range("from")), Some(StoreFunction::Cas)) => Role::Detail(IF_VALUE),
             (Role::New | Role::Detail(Detail::Range("to")), Some(StoreFunction::Cas)) => Role::New,
+            // `get if_version=3`
             (Role::Detail(detail), _) if !function.is_some_and(|function| detail.suits(function)) => Role::Unsuited,
             (Role::Steps, Some(StoreFunction::Batch)) => value,
             (Role::Old | Role::New | Role::Steps, _) => Role::Unsuited,
             (Role::None, Some(StoreFunction::GetMany)) if name == "values" => Role::Of(Column::Result),
+            // `incr delta=2` or `mget keys=[…]`
             (Role::None, Some(function))
                 if place != Place::Reply
                     && let Some(suits) = names_argument(function) =>
@@ -140,6 +151,7 @@ impl Role {
                     Role::Unsuited
                 }
             }
+            // The field that names the function is `Naming` by now, so this is a second one. Only whole calls have ids.
             (Role::Of(Column::Function) | Role::Id | Role::Snapshot | Role::Commit | Role::Times, _) => Role::None,
             _ => self,
         }
@@ -154,6 +166,7 @@ impl Role {
             Role::Of(Column::Value) if function == RAW_CALL => Role::Slot(Slot::Input),
             Role::Of(Column::Result) if function == RAW_CALL => Role::Slot(Slot::Output),
             Role::Of(Column::Value | Column::Result | Column::Success) | Role::Remark | Role::Unknown => self,
+            // A transaction of Chronos lasts from its snapshot to its commit.
             Role::Steps if function == "txn" => Role::Of(Column::Value),
             Role::Snapshot if function == "txn" => Role::Of(Column::Start),
             Role::Commit if function == "txn" => Role::Of(Column::End),

@@ -41,6 +41,7 @@ impl Proposer {
         are_exclusive.then(|| self.rules_of(&self.functions[function..=function]))
     }
 
+    /// The mapping for these functions. The rules for outcomes come first, which `tidy_mapping` relies on.
     fn rules_of(&self, functions: &[Function]) -> Mapping {
         let mut mapping = Mapping { tool: self.tool, ..Mapping::default() };
         mapping.rules.extend(self.outcome_rules(functions).into_iter().map(|owned| self.recognising(owned)));
@@ -48,6 +49,7 @@ impl Proposer {
             let rules = self.word_rules(function).into_iter().chain(self.field_rules(function));
             mapping.rules.extend(rules.map(|rule| self.recognising(Owned { function, rule })));
 
+            // `functions` translates a word such as `PUT`, and `results` holds a renaming such as `put:result=previous`.
             if let Naming::Word { word, .. } = &function.naming
                 && word.trim_start_matches(':') != function.name
             {
@@ -63,6 +65,7 @@ impl Proposer {
         let times = self.catalogue.fields.iter().filter(|field| field.role.slot().is_some_and(Slot::is_time));
         mapping.units = times.filter_map(|field| Some((field.path.clone(), field.unit?))).collect();
         mapping.common.ignore.extend(self.catalogue.is_full.then(|| "*".to_owned()));
+        // Once some rule sets an outcome, the records that state none need one too.
         if self.has_operations && self.functions.iter().flat_map(|one| &one.statements).any(needs_rule) {
             mapping.common.set.push((Slot::Outcome, quoted("ok")));
         }
@@ -76,6 +79,7 @@ impl Proposer {
         let mut of_functions = mapping.rules.split_off(outcomes.len());
         self.hoist(&mut of_functions, &mut mapping.common);
 
+        // The rules for outcomes are written again, without the test of their function where all functions agree.
         mapping.rules.clear();
         for owned in &outcomes {
             let mut rule = owned.rule.clone();
@@ -88,8 +92,10 @@ impl Proposer {
         }
         as_table_of_outcomes(&mut mapping, &|path| self.has_only(path, Role::is_status));
 
+        // Hoisting may have left only the tests of a rule.
         let has_effect = |rule: &Rule| *rule != Rule { when: rule.when.clone(), ..Rule::default() };
         mapping.rules.extend(of_functions.into_iter().filter(has_effect));
+        // A logger's messages name no function, and would be errors under a declared mapping.
         if self.has_noise && self.functions.iter().all(|function| matches!(function.naming, Naming::Word { .. })) {
             mapping.rules.insert(0, Rule { when: self.without_word(), skip: true, ..Rule::default() });
         }
@@ -114,6 +120,7 @@ impl Proposer {
     fn hoist(&self, rules: &mut [Rule], common: &mut Rule) {
         let (main, others): (Vec<&Rule>, Vec<&Rule>) = rules.iter().partition(|rule| self.is_main(rule));
 
+        // A slot that another rule fills too stays, because the common rule comes last and would lose it.
         let takes = main.first().into_iter().flat_map(|rule| &rule.take);
         let shared = takes.filter(|take| main.iter().all(|rule| rule.take.contains(take)));
         common.take = shared.filter(|take| !others.iter().any(|rule| fills(rule, take.slot))).cloned().collect();
@@ -141,10 +148,12 @@ impl Proposer {
         self.catalogue.fields[field].path.clone()
     }
 
+    /// The rule with the tests for its function in front.
     fn recognising(&self, Owned { function, rule }: Owned<'_>) -> Rule {
         Rule { when: [self.tests_of(function), rule.when].concat(), ..rule }
     }
 
+    /// The tests by which a record has this function.
     fn tests_of(&self, function: &Function) -> Vec<(String, Test)> {
         match &function.naming {
             Naming::Word { field, word } => vec![(self.path(*field), Test::is(word))],
@@ -153,6 +162,7 @@ impl Proposer {
         }
     }
 
+    /// The tests for a record that names no function: each field that may hold one is missing or empty.
     fn without_word(&self) -> Vec<(String, Test)> {
         let mut tests = Vec::new();
         for function in &self.functions {
@@ -176,6 +186,7 @@ impl Proposer {
         statements.sort_by_key(|(_, statement)| {
             let exactness = statement.tests.iter().map(|(_, test)| match test {
                 Test::Prefix(part) | Test::Contains(part) => part.len(),
+                // Any other test is more exact than a part of a text.
                 _ => 1 << 20,
             });
             Reverse((statement.tests.len(), statement.lacks.is_some(), exactness.sum::<usize>()))
@@ -194,6 +205,7 @@ impl Proposer {
             ..Rule::default()
         };
 
+        // A rule for records that lack a part must not match those that have it.
         let (roles, test): (&[Role], _) = match statement.lacks {
             Some(Lack::End) => (&[Role::Of(Column::End), Role::Of(Column::Duration)], Test::Present(false)),
             Some(Lack::Answer(constant)) => {
@@ -210,6 +222,7 @@ impl Proposer {
                 continue;
             }
 
+            // An object may be there without the part in it, so only a null in its place is ruled out.
             let field = &self.catalogue.fields[one.field];
             rule.when.push((field.path.clone(), if field.is_opened { Test::Null(false) } else { test.clone() }));
         }
@@ -225,10 +238,12 @@ impl Proposer {
                 Role::Detail(IF_VALUE) if one.is_ever_empty && function.of_store != Some(StoreFunction::Cas) => {
                     rules.push(self.rule_for_empty_expectation(function, one));
                 }
+                // `mode=NX`, with `--rename mode=if_absent,NX=true`
                 Role::Detail(flag) => rules.extend(one.words.iter().filter_map(|word| {
                     let truth = truth_of(self.renaming.new_name(word)?)?;
                     Some(setting_flag(&field.path, Test::is(word), flag, truth))
                 })),
+                // `"args":[]`, if other records have something to take in that field
                 Role::Blank if field.is_opened && has_other_role(function, one) => {
                     rules.push(ignoring(&field.path, Test::OneOf(vec!["{}".to_owned(), "[]".to_owned()])));
                 }
@@ -249,9 +264,11 @@ impl Proposer {
         }
     }
 
-    /// An object that only some records have opened is taken whole by a second rule.
+    /// The rules that take the fields of a function. An object that only some records have opened is taken whole by a
+    /// second rule.
     fn field_rules(&self, function: &Function) -> Vec<Rule> {
         let mut uses: Vec<&Use> = function.uses.iter().collect();
+        // Of several paths for a slot the first counts, so `new` and `result` come before `value`.
         uses.sort_by_key(|one| (one.role != Role::New, one.role != RESULT, self.catalogue.fields[one.field].rank));
 
         let mut main = Rule::default();
@@ -263,6 +280,8 @@ impl Proposer {
 
         main.take.iter_mut().for_each(|take| take.paths.retain(|path| !main.ignore.contains(path)));
         main.take.retain(|take| !take.paths.is_empty());
+
+        // Without a word for its function, a record is a raw call, or gets its function as a constant.
         match function.naming {
             Naming::Record => main.take.extend([Slot::Input, Slot::Output].map(|slot| Take::new(slot, WHOLE))),
             Naming::Field(_) if function.name != crate::renaming::RAW_CALL => {
@@ -292,17 +311,21 @@ impl Proposer {
 
         let has_slot = |other: &Use| other.field == one.field && other.role.slot().is_some();
         match one.role {
+            // The model gets the whole record, so only a renamed field needs an entry.
             Role::Data if field.rank > 0 => {}
             Role::Data => {
                 for slot in [Slot::Input, Slot::Output] {
                     add_take(rule, slot, Some(field.name.clone()), &field.path);
                 }
             }
+            // Other records of the function have a use for this field.
             role if role != Role::Remark && function.uses.iter().any(has_slot) => {}
+            // The rules for outcomes test such a field, but none matches an empty one.
             role if role.is_status() || role == Role::Unknown => {
                 rule.padding.extend(one.is_ever_empty.then(|| field.path.clone()));
             }
             Role::Unsuited if !one.is_ever_set => rule.padding.push(field.path.clone()),
+            // An empty object or list
             Role::Blank if field.is_opened => rule.padding.push(field.path.clone()),
             _ if !rule.ignore.contains(&field.path) => rule.ignore.push(field.path.clone()),
             _ => {}
@@ -314,6 +337,8 @@ impl Proposer {
         let is_flat =
             !function.has_input || self.catalogue.fields[one.field].rank == 0 && !self.path(one.field).contains('.');
         let may_answer = one.role == VALUE && self.has_operations && is_flat && function.name != "txn";
+        // Another function that returns something also answers in `value`, if its `result` never does. The value of
+        // `mget` or `scan` says which keys to read.
         let has_no_results = || {
             let takes_keys = function.of_store.is_some_and(|its| !its.has_one_key());
             let answers = |one: &Use| one.is_ever_set || one.first.as_deref().and_then(truth_of) == Some(false);
@@ -322,6 +347,7 @@ impl Proposer {
         if may_answer && (is_lookup(&function.name) || has_no_results()) { Slot::Result } else { slot }
     }
 
+    /// The name under which a field joins a key of several parts, as with `--rename table=key-part`.
     fn part_of_key(&self, one: &Use) -> Option<String> {
         let has_parts = self.renaming.pairs().any(|(_, new)| new == KEY_PART);
         match one.role {
@@ -365,6 +391,7 @@ fn add_take(rule: &mut Rule, slot: Slot, part: Option<String>, path: &str) {
 
 /// Replaces the last rules by `outcomes`, as far as each only compares the same field with one word.
 fn as_table_of_outcomes(mapping: &mut Mapping, is_status: &dyn Fn(&str) -> bool) {
+    // The path, the word and the outcome of a rule that can become an entry.
     let entry = |rule: &Rule| match (&rule.when[..], &rule.set[..]) {
         ([(path, Test::OneOf(words))], [(Slot::Outcome, name)])
             if rule.ignore.is_empty() && !words[0].starts_with(':') =>
@@ -373,13 +400,16 @@ fn as_table_of_outcomes(mapping: &mut Mapping, is_status: &dyn Fn(&str) -> bool)
         }
         _ => None,
     };
+
     let Some((path, ..)) = mapping.rules.iter().rev().find_map(entry) else { return };
+    // The table comes after all rules, so one that tests only other fields would overrule it.
     let is_shadowed = mapping.rules.iter().any(|rule| rule.when.iter().all(|(tested, _)| *tested != path));
     if !is_status(&path) || is_shadowed {
         return;
     }
 
     for (_, word, phase) in mapping.rules.iter().filter_map(entry).filter(|(other, ..)| *other == path) {
+        // `ok` and the other standard names need no entry.
         mapping.outcomes.extend((word != phase.name()).then_some((word, phase)));
     }
     mapping.rules.retain(|rule| entry(rule).is_none_or(|(other, ..)| other != path));

@@ -81,7 +81,9 @@ fn kind_of(cell: &Cell<'_>) -> Option<Kind> {
     let source = cell.source();
     match *source.as_bytes().first()? {
         b'1'..=b'9' => (source != NO_RETURN).then_some(0),
+        // A zero may be padding, and the process `nemesis` is no client.
         _ if cell.is_zero() || source.trim_end_matches('"').ends_with("nemesis") => None,
+        // Words in a table have no quote in front, but are all of one kind.
         first if cell.is_bare() && first.is_ascii_alphabetic() => Some(b'a'),
         first => Some(first),
     }
@@ -96,6 +98,7 @@ fn may_hold_outcome(cell: &Cell<'_>, renaming: &Renaming) -> bool {
     !cell.is_nested() && may_be_outcome(&cell.text(), renaming)
 }
 
+/// True if the fields of an object have the names of these parts, in their order, and contents that they accept.
 fn fits(parts: &[Part], tree: &mut Tree<'_>, outer: NodeId, renaming: &Renaming) -> bool {
     let nodes = tree.children(outer);
     nodes.len() == parts.len()
@@ -139,6 +142,7 @@ impl Proposer {
         };
         self.last_function = *function;
 
+        // The key may stand behind the fields that are counted for it.
         let mut object = None;
         visit(parts, tree, ROOT, &mut |part, node| {
             if part.is_key {
@@ -186,9 +190,11 @@ impl Proposer {
         record.tree.known_children(outer).unwrap_or_default().map(part).collect()
     }
 
+    /// What another record must share with this field to be understood in the same way.
     fn watch(&self, record: &Observed<'_, '_>, node: NodeId) -> Watch {
         let cell = &record.tree[node].cell;
         let leaf = record.leaves.iter().find(|leaf| leaf.node == node);
+        // Its role in this record, and the one that its name suggests.
         let roles = leaf.map(|leaf| [leaf.role, self.catalogue.fields[leaf.field].role]);
         let is_unused = |role: &Role| matches!(role, Role::None | Role::Ignored | Role::Remark);
 
@@ -198,6 +204,7 @@ impl Proposer {
             }
             _ if !cell.is_nested() && roles.is_some_and(|roles| roles.iter().all(is_unused)) => Watch::Nothing,
             Some(kind) if !leaf.is_some_and(|leaf| self.depends_on_content(record, leaf)) => {
+                // Another result of the same kind may be an outcome, such as `timeout`.
                 let is_result = roles.is_some_and(|roles| roles.contains(&Role::Of(Column::Result)));
                 if is_result { Watch::Data(kind) } else { Watch::Kind(kind) }
             }
@@ -205,6 +212,7 @@ impl Proposer {
         }
     }
 
+    /// True if another content of the same kind could change the mapping or raise a question.
     fn depends_on_content(&self, record: &Observed<'_, '_>, leaf: &Leaf) -> bool {
         use Column::{Error, Function, Key, Result, Success, Type, Value};
         let Observed { tree, leaves, function, phase, .. } = *record;
@@ -215,12 +223,16 @@ impl Proposer {
 
         match leaf.role {
             role if is_word(role) || is_word(self.catalogue.fields[leaf.field].role) => true,
+            // Of two fields with one role, one is displaced only if their contents differ.
             role @ (Role::Of(Key | Value | Result) | Role::Detail(_)) if has_other(role) => true,
+            // Beside "not found", the result may be a value or the text of the error.
             Role::Of(Result) => {
                 phase == Phase::Ended(Answer::NotFound) || may_hold_outcome(&tree[leaf.node].cell, &self.renaming)
             }
             Role::Of(Value) if is_lookup(&function.name) => has_other(Role::Of(Result)),
+            // An amount above 1 is asked about.
             Role::Of(Value) => function.of_store.is_some_and(|one| one.is_counting()) && function.name != "add",
+            // A flag may have a new word, and a constant `version` may begin to vary.
             Role::Detail(detail) => detail.is_flag() || !function.uses_with(leaf.role).all(|one| one.varies),
             _ => false,
         }

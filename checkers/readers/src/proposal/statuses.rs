@@ -31,6 +31,7 @@ pub(crate) struct Statuses {
 }
 
 impl Statuses {
+    /// Notes a status of 0, or a success of HTTP such as `204` or `200 OK`.
     pub(crate) fn add_code(&mut self, code: &str, at: usize) {
         match code.as_bytes() {
             b"0" => _ = self.first_zero.get_or_insert(at),
@@ -39,12 +40,15 @@ impl Statuses {
         }
     }
 
+    /// Notes whether a flag of success may mean "found". `name` is that of its field.
     pub(crate) fn add_flag(&mut self, name: &str, word: &str, operation: Flagged, at: usize) {
         match (operation, truth_of(word)) {
             (Flagged::Lookup { .. } | Flagged::Delete, Some(false)) => {
                 _ = self.first_miss.get_or_insert_with(|| (at, word.to_owned()))
             }
+            // `get ok=true` without a value has found nothing.
             (Flagged::Lookup { has_value }, Some(true)) => self.is_flag_outcome |= !has_value,
+            // A put has nothing to find. Only an `ok` that is always true may just be shared with the lookups.
             (Flagged::Other, Some(truth)) => self.is_flag_outcome |= !truth || !name.eq_ignore_ascii_case("ok"),
             (Flagged::Delete, Some(true)) | (_, None) => {}
         }

@@ -82,6 +82,7 @@ pub(super) struct UnusedField {
     pub contents: Vec<(String, bool)>,
     /// True if several operations share a content, as they do with a key, and unlike with an id.
     pub has_repeats: bool,
+    /// True if some record with this field states no outcome.
     pub may_be_outcome: bool,
     /// For an object: the fields in the first one, each with true if it holds a truth value.
     pub inner: Vec<(String, bool)>,
@@ -118,14 +119,17 @@ impl Objects {
         }
     }
 
+    /// The index of the word for a hash, and the mask of its bit.
     fn bit(object: u64) -> (usize, u64) {
         ((object >> 6) as usize % 64, 1 << (object % 64))
     }
 
+    /// Adds a key. `None` stands for all keys.
     #[inline]
     fn insert(&mut self, object: Option<u64>) {
         match object.map(Objects::bit) {
             Some((word, bit)) => self.0[word] |= bit,
+            // Two full words are taken as a sign that the set is full.
             None if self.0[0] & self.0[63] == u64::MAX => {}
             None => self.0.fill(u64::MAX),
         }
@@ -136,6 +140,7 @@ impl Objects {
     }
 }
 
+/// False for an empty content, a zero and a false.
 #[inline(always)]
 fn is_set(content: &str) -> bool {
     match content.as_bytes() {
@@ -169,6 +174,7 @@ impl Survey {
         self.field(path, Standing::Remark, at);
     }
 
+    /// Counts a field of a record, and returns its counter for records of the same shape. A remark is only listed.
     pub(super) fn add(&mut self, path: &str, standing: Standing, content: &str, record: &Context<'_>) -> Counter {
         let position = match self.field(path, standing, record.at) {
             Some(position) if standing != Standing::Remark => position,
@@ -237,6 +243,7 @@ impl Survey {
         }
 
         for more in next.fields {
+            // A known field keeps its first line, so its offset need not be converted.
             let is_new = self.names().all(|path| path != more.path);
             if let Some(field) = self.field(&more.path, more.standing, if is_new { line(more.at) } else { 0 }) {
                 self.fields[field].merge(more);

@@ -11,6 +11,7 @@ pub(crate) fn text_of(mapping: &Mapping, questions: &[OpenQuestion]) -> String {
         "# A proposal. Check each entry, then pass this file to `shakedown check --mapping`.\n\
          # `take` gives fields their meanings. The first rule that gives a meaning wins, and the entries above the rules come last.\n",
     );
+
     let (undecided, assumed): (Vec<_>, Vec<_>) = questions.iter().partition(|one| needs_decision(one));
     for question in assumed.into_iter().filter(|one| one.for_valid.max(one.for_invalid) > Stake::None) {
         _ = writeln!(text, "# Assumed: {}", question.sentence());
@@ -21,6 +22,7 @@ pub(crate) fn text_of(mapping: &Mapping, questions: &[OpenQuestion]) -> String {
         text += "\n# Correct the mapping above, or agree with it. Then delete these entries.\n[undecided]\n";
     }
     for (nth, question) in undecided.iter().enumerate() {
+        // TOML allows each key only once.
         if undecided[..nth].iter().all(|earlier| earlier.subject != question.subject) {
             _ = writeln!(text, "{} = {}", quoted(&question.subject), quoted(&question.sentence()));
         }

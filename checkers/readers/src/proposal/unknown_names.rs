@@ -36,6 +36,7 @@ struct Examples {
 pub(crate) fn skeleton(head: &str, reader: &Reader, problem: &str) -> Option<String> {
     let mut mapping = Mapping::default();
     let mut examples = Examples::new(head, reader);
+    // A single object may only wrap the records: `{"history":[…]}`.
     if examples.records < 2
         && let Some(array) = FirstObject::new(head.trim_start(), &reader.renaming).and_then(|object| object.array)
     {

@@ -15,25 +15,27 @@ impl Evidence<'_, '_> {
     pub(super) fn beside_type(
         &mut self,
         stated: EventType,
-        plain: Ending<'_>,
+        base: Ending<'_>,
         error: Option<Leaf>,
         statuses: &[Leaf],
         leaves: &[Leaf],
     ) -> Answer {
-        let function = plain.function;
-        let plain = match (stated, error, plain.error) {
-            (EventType::Fail, ..) => Ending { status: Some("fail"), ..plain },
+        let function = base.function;
+        let base = match (stated, error, base.error) {
+            // The error may say more: a get that fails with `not-found` has an answer.
+            (EventType::Fail, ..) => Ending { status: Some("fail"), ..base },
+            // An error beside `ok` is ignored. That is a question, except for the missing key of a read.
             (_, Some(leaf), Some(text)) if Answer::named(text) != Some(Answer::NotFound) || !has_result(function) => {
                 self.doubt_outcome(&leaf);
-                Ending { error: None, ..plain }
+                Ending { error: None, ..base }
             }
-            _ => Ending { error: None, ..plain },
+            _ => Ending { error: None, ..base },
         };
 
         let mut endings = Vec::new();
         for leaf in statuses {
             let status = self.cell(leaf).text();
-            let ending = Ending { status: Some(&status), is_truth: leaf.role == SUCCESS, ..plain };
+            let ending = Ending { status: Some(&status), is_truth: leaf.role == SUCCESS, ..base };
             let is_renamed = self.renaming.outcome(&status).is_some();
             if stated == EventType::Ok && !ending.is_truth {
                 ending.note(&self.field(leaf).name, false, self.at, self.renaming, &mut self.survey.statuses);
@@ -41,10 +43,14 @@ impl Evidence<'_, '_> {
 
             match (ending.answer(self.renaming), stated) {
                 (Some((Answer::Ok, _)) | None, _) => {}
+                // `"type":"ok","status":503`
                 (Some((Answer::Unknown, _)), _) if !is_renamed => self.doubt_code(&status, stated),
+                // `"type":"ok","f":"get","ok":false`
                 (Some((Answer::Failed, _)), EventType::Ok) if ending.is_truth && is_lookup(function) => {
                     endings.extend(ending.answer_of_lookup(self.renaming));
                 }
+                // `"type":"ok","outcome":"rollback"`. A read with an answer has succeeded, but a transaction has its
+                // steps in either case.
                 (Some((Answer::Failed, _)), EventType::Ok) if !is_renamed => {
                     let has_answer = [VALUE, RESULT].into_iter().any(|role| self.filled(leaves, role).is_some());
                     if !(has_result(function) && function != "txn" && has_answer) {
@@ -55,8 +61,10 @@ impl Evidence<'_, '_> {
             }
         }
 
-        let worst = endings.into_iter().max_by_key(|(answer, _)| *answer).or_else(|| plain.answer(self.renaming));
+        let worst = endings.into_iter().max_by_key(|(answer, _)| *answer).or_else(|| base.answer(self.renaming));
         let (answer, question) = worst.unwrap_or((Answer::Unknown, None));
+
+        // The next steps need only the name of the function.
         let function = &Function::new(0, Naming::Lent, function);
         self.ask_about_ending(function, answer, question);
         if answer == Answer::NotFound && has_result(&function.name) {

@@ -17,14 +17,15 @@ use crate::renaming::RAW_CALL;
 use crate::words::Answer;
 
 impl Evidence<'_, '_> {
+    /// True if an operation has no end, or one of [`NO_RETURN`] without an output. Such an end becomes a clue.
     pub(super) fn lacks_end(&mut self, leaves: &[Leaf]) -> bool {
-        let end = self.filled(leaves, Role::Of(Column::End)).filter(|leaf| self.cell(leaf).text() == NO_RETURN);
+        let no_return = self.filled(leaves, Role::Of(Column::End)).filter(|leaf| self.cell(leaf).text() == NO_RETURN);
         let is_whole_answer = |leaf: &Leaf| {
             let is_whole = leaf.role == Role::Slot(Slot::Output) || leaf.role == RESULT && self.cell(leaf).is_nested();
             is_whole && !self.cell(leaf).is_null()
         };
 
-        match end {
+        match no_return {
             Some(leaf) if !leaves.iter().any(is_whole_answer) => {
                 self.clues.push(Clue { leaf, test: None, is_ignored: true });
                 true
@@ -49,6 +50,7 @@ impl Evidence<'_, '_> {
             [] => is_get && [VALUE, RESULT].into_iter().any(|role| self.filled(leaves, role).is_some()),
             _ => answer != Answer::Unknown,
         };
+        // `{"op":"get","value":1,"start":10}` probably has its end under an unknown name.
         if is_flat && has_answer && !has_error {
             let problem =
                 "found an operation with an answer, but without an end: expected `end` or a duration".to_owned();
@@ -57,6 +59,7 @@ impl Evidence<'_, '_> {
                 .advised(problem, self.tree, leaves, "end", |text| Timestamp::new(text, None).is_some()));
         }
 
+        // `{"Input":…,"Output":"b","Return":null}`. etcd's tests record an output even if no answer came.
         let has_output =
             is_set(Role::Slot(Slot::Output)) || has_result(&function.name) && function.name != "etcd" && is_set(RESULT);
         let is_explained = [ERROR, TYPE, Role::Unknown].into_iter().any(is_set);
@@ -70,6 +73,7 @@ impl Evidence<'_, '_> {
     /// A success that has no field with its answer returns nil.
     pub(super) fn without_result(&mut self, function: &Function, leaves: &[Leaf]) -> (Answer, Option<Lack>) {
         let has = |role| leaves.iter().any(|leaf| leaf.role == role);
+        // `found=false` is an answer, too.
         let has_missed = self.filled(leaves, Role::Detail(EXISTED)).is_some_and(|leaf| self.cell(&leaf).is_zero());
         let is_padded = function.uses_with(VALUE).any(|one| one.treatment == Treatment::Padding);
         let has_answer = has(RESULT) || has(VALUE) && !function.has_input && !is_padded || has_missed;
@@ -77,20 +81,22 @@ impl Evidence<'_, '_> {
             return (Answer::Ok, None);
         }
 
+        // If other records of the function answer true, Go's `omitempty` may have left out a false.
         let nil = Some(Lack::Answer("null"));
         let has_truths = function.uses_with(RESULT).any(|one| one.first.as_deref() == Some("true"));
         if has_truths && !needs_answer(&function.name) {
-            let new = self.renaming.new_name(OMITTED);
+            let meaning = self.renaming.new_name(OMITTED);
             let question = OpenQuestion::for_omitted_part(&function.name, "result", &Value::Bool(false));
-            self.ask(new.is_none().then_some(question));
-            let answer = if new == Some("info") { Answer::Unknown } else { Answer::Ok };
-            return (answer, if new == Some(ZERO) { Some(Lack::Answer("false")) } else { nil });
+            self.ask(meaning.is_none().then_some(question));
+            let answer = if meaning == Some("info") { Answer::Unknown } else { Answer::Ok };
+            return (answer, if meaning == Some(ZERO) { Some(Lack::Answer("false")) } else { nil });
         }
 
-        let new = if needs_answer(&function.name) { self.renaming.new_name(NO_ANSWER) } else { None };
-        if new.is_none() && needs_answer(&function.name) && (self.stated.is_none() || function.of_store.is_some()) {
+        // A read without an answer may be incomplete. `--rename no-answer=nil` or `no-answer=info` settles it.
+        let meaning = if needs_answer(&function.name) { self.renaming.new_name(NO_ANSWER) } else { None };
+        if meaning.is_none() && needs_answer(&function.name) && (self.stated.is_none() || function.of_store.is_some()) {
             self.ask(OpenQuestion::for_missing_answer(&function.name));
         }
-        (new.and_then(Answer::named).unwrap_or(Answer::Ok), nil)
+        (meaning.and_then(Answer::named).unwrap_or(Answer::Ok), nil)
     }
 }

@@ -28,6 +28,7 @@ impl Evidence<'_, '_> {
 
         let is_open = self.is_open(leaves);
         match (answer, text, status) {
+            // `quota exceeded, retry after timeout` only mentions a timeout.
             (Answer::Unknown, Some(error), _) if is_no_answer(error) && !is_only_no_answer(error) => {
                 let finding =
                     format!("the error `{error:.80}` was taken as no answer, but it may be one for your model");
@@ -46,6 +47,7 @@ impl Evidence<'_, '_> {
             _ => {}
         }
 
+        // The model gets every field that is not needed for the client or the times, such as a `session` beside a `client`.
         let has_both_times =
             [Column::Start, Column::End].iter().all(|one| self.filled(leaves, Role::Of(*one)).is_some());
         let process = self.filled(leaves, Role::Of(Column::Process)).map(|leaf| leaf.node);
@@ -59,6 +61,7 @@ impl Evidence<'_, '_> {
                 leaf.role = Role::Data;
             }
         }
+
         if is_open { (Phase::Ended(Answer::Unknown), Some(Lack::End)) } else { (Phase::Ended(answer), None) }
     }
 }
