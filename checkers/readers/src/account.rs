@@ -239,6 +239,7 @@ impl fmt::Display for Account {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const SHOWN: usize = 8;
         let counted = |count: u64, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
+
         write!(f, "read {}", counted(self.records, "record"))?;
         if let Some(tool) = self.tool {
             write!(f, " of {tool}")?;
@@ -250,6 +251,7 @@ impl fmt::Display for Account {
         if self.unreadable > 0 {
             write!(f, ", {} not understood", counted(self.unreadable, "line"))?;
         }
+
         match self.ignored().count() {
             0 => write!(f, ", no field ignored")?,
             1..=SHOWN => write!(f, "; ignored {}", quoted(self.ignored()))?,

@@ -307,19 +307,24 @@ impl Assembly {
         self.may_spell_numbers |= lists.may_spell_numbers;
         self.has_bare_values |= *has_bare_values;
         self.has_indices = self.has_indices.or(events.first().map(|event| event.index.is_some()));
+
+        // Each batch numbers its functions and nodes by itself.
         self.functions.clear();
         self.functions.resize(names.len(), None);
         self.nodes = (0..nodes.len() as u32).map(|node| self.history.node(nodes.get(Name(node)))).collect();
+
+        // No event is missing before the first unreadable line, so those events are added and counted first.
         tally.used = events.len() as u64;
         let gap = tally.first_unreadable.as_ref().map(|problem| problem.at);
-        let sound = events.partition_point(|event| gap.is_none_or(|gap| (event.at as usize) < gap));
-        let (before, behind) = events.split_at_mut(sound);
+        let sound_events = events.partition_point(|event| gap.is_none_or(|gap| (event.at as usize) < gap));
+        let (before, behind) = events.split_at_mut(sound_events);
         self.add_events(before, (names, renaming), lists, place)
             .map_err(|(place, problem)| origin.malformed(place, problem))?;
         if gap.is_some() && self.account.unreadable == 0 {
             self.account.sound_events = self.history.next_position();
         }
         self.has_gaps |= gap.is_some();
+
         self.account.survey.merge(batch.decoder.proposer.take_survey(), &|at| place(at).line);
         self.account.dates.merge(batch.dates);
         self.account.draft.has_packed_values |= batch.has_packed_values;
@@ -327,6 +332,7 @@ impl Assembly {
             self.account.proposer = Some(Box::new(batch.decoder.proposer.clone()));
         }
         self.account.add(std::mem::take(tally), origin, place)?;
+
         self.add_events(behind, (names, renaming), lists, place)
             .map_err(|(place, problem)| origin.malformed(place, problem))?;
         batch.clear();
@@ -353,6 +359,7 @@ impl Assembly {
         self.keys.as_ref().and_then(IndependentKeys::misfit)
     }
 
+    /// Numbers the process and interns the values of an event, then adds it or holds it until its turn.
     #[inline(always)]
     fn add_event(
         &mut self,
@@ -374,6 +381,8 @@ impl Assembly {
             }
             ParsedProcess::Missing => None,
         };
+
+        // The first time with a fraction shows that the earlier whole numbers were seconds, too.
         if event.in_seconds && !self.in_seconds {
             self.in_seconds = true;
             self.clock.change_times(|time| moment::among_seconds(time, false));
@@ -382,6 +391,7 @@ impl Assembly {
                 collected.change_times(|time| moment::among_seconds(time, false));
             }
         }
+
         if *self.events_name_process.get_or_insert(process.is_some()) != process.is_some() {
             let problem = match process {
                 Some(_) => "found a process, but previous events have none: expected one in all events or in none",
@@ -389,6 +399,7 @@ impl Assembly {
             };
             return Err((place(), problem.to_owned()));
         }
+
         if let (Some(known), Some(number)) = (&mut self.transactions, event.index) {
             let process = process.unwrap_or_default();
             if !known.insert((process, number)) {
@@ -398,7 +409,8 @@ impl Assembly {
                 return Err((place(), problem));
             }
         }
-        let known = &mut self.functions[event.function.0 as usize];
+
+        let interned_function = &mut self.functions[event.function.0 as usize];
         let event = ClientEvent {
             index: event.index,
             time: if self.in_seconds {
@@ -408,7 +420,7 @@ impl Assembly {
             },
             process: process.unwrap_or_default(),
             event_type: event.event_type,
-            function: *known.get_or_insert_with(|| {
+            function: *interned_function.get_or_insert_with(|| {
                 let word = names.get(event.function);
                 let function = self.history.function(renaming.function(word).unwrap_or(word));
                 self.nameless = self.nameless.or(word.is_empty().then_some(function));
@@ -420,6 +432,7 @@ impl Assembly {
             is_final: event.is_final,
             node: event.node.and_then(|node| self.nodes[usize::from(node)]),
         };
+
         // The fast path: the event is in order.
         if self.order.is_in_place(self.history.next_position(), event.index) {
             return self.admit_client(event, process.is_some(), place);
@@ -449,6 +462,7 @@ impl Assembly {
         }
     }
 
+    /// Adds a client's event whose turn has come.
     #[inline(always)]
     fn admit_client(
         &mut self,
@@ -457,27 +471,33 @@ impl Assembly {
         place: impl Fn() -> Place,
     ) -> Result<(), EventError> {
         let process = names_process.then_some(event.process);
+        // A completion may leave its function to its invocation.
         if self.nameless == Some(event.function)
             && let Some(open) = self.history.open_operation(event.process)
         {
             event.function = open.function_id();
         }
+
+        // Transactions may be recorded without invocations, so before the first one none counts as lost.
         if self.has_gaps && (self.invoked || self.history.name_of(event.function) != "txn") {
             gaps::bridge(&mut self.history, &mut event);
             self.invoked = true;
         }
-        let alone = !self.invoked && self.is_alone(event.event_type, event.function, process, &place)?;
+
+        let is_lone_completion = !self.invoked && self.is_alone(event.event_type, event.function, process, &place)?;
         self.clock.record(event.time, event.process, event.event_type, &place);
         // Events without a process: each lone completion gets its own process, all other events share one.
-        if alone && !names_process {
+        if is_lone_completion && !names_process {
             event.process = self.history.next_position();
         }
+
         if let Some(keys) = self.keys.as_mut().filter(|keys| keys.needs_events()) {
             let history = &self.history;
             let (value, function) = (history.so_far().item(event.value), history.name_of(event.function));
             keys.record(&event, value, function, history.open_operation(event.process), &place)?;
         }
-        let added = if alone { self.history.push_alone(event) } else { self.history.push_client(event) };
+
+        let added = if is_lone_completion { self.history.push_alone(event) } else { self.history.push_client(event) };
         match added {
             Ok(_) => Ok(()),
             Err(rule) if names_process => Err((place(), self.clients.describe(rule))),

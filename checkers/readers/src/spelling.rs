@@ -24,22 +24,29 @@ pub(super) fn unify(mut history: History, has_bare_values: bool) -> History {
     if has_bare_values {
         unify_decimals(&mut history);
     }
+
     let note_on = |what: &str, number: i64, ending: &str| {
         format!("the {what} {number} is a number in some operations and text in others, \"{number}\": {ending}")
     };
     let mut notes: Vec<String> =
         unify_keys(&mut history).map(|key| note_on("key", key, "both are the same key")).into_iter().collect();
+
     let functions = || history.operations().map(|operation| operation.function());
     // Offsets of log messages, and leases and revisions of etcd, are numbers unrelated to the values.
     if !functions().take(100).any(|function| matches!(function, "send" | "poll" | "etcd")) {
         let writes = history.operations().filter(|operation| !matches!(operation.function(), "read" | "get"));
         let written = Spellings::new(&history, writes.map(Operation::argument_id));
         let all = Spellings::new(&history, history.operations().flat_map(|one| [one.argument_id(), one.result_id()]));
-        let is_one = written.value_in_both().is_none();
-        let counts =
-            if is_one { "both are the same value" } else { "these are different values, because both were written" };
+
+        let are_same_value = written.value_in_both().is_none();
+        let ending = if are_same_value {
+            "both are the same value"
+        } else {
+            "these are different values, because both were written"
+        };
         let key = all.key_in_both().map(|key| note_on("key", key, "both are the same key"));
-        let value = all.value_in_both().map(|value| note_on("value", value, counts));
+        let value = all.value_in_both().map(|value| note_on("value", value, ending));
+
         // Reads may return numbers that nobody wrote, such as the sum of a counter. If only numbers were written,
         // numbers that were read as text are meant as numbers, too.
         let is_read_as_text = written.texts.is_empty() && !written.numbers.is_empty();
@@ -47,11 +54,13 @@ pub(super) fn unify(mut history: History, has_bare_values: bool) -> History {
             let number = all.texts.iter().min().filter(|_| is_read_as_text)?;
             Some(format!("numbers are written, but read as text, such as \"{number}\": they count as numbers"))
         });
+
         if key.is_some() || value.is_some() {
-            history = history.with_values(|value| respelled(value, is_one));
+            history = history.with_values(|value| respelled(value, are_same_value));
             notes.extend(key.into_iter().chain(value));
         }
     }
+
     history.columns_mut().notes.extend(notes);
     history
 }
@@ -59,6 +68,7 @@ pub(super) fn unify(mut history: History, has_bare_values: bool) -> History {
 /// Replaces texts such as `1.50` by their number, unless it was written in two spellings, as versions are.
 fn unify_decimals(history: &mut History) {
     let number_of = |id: ValueId| match history.item(id) {
+        // With at most 15 digits, different decimals stay different as doubles.
         Item::Text(text) if number_in(text).is_none() && text.len() <= 15 => {
             serde_json::from_str(text).ok().and_then(Value::decimal)
         }
@@ -68,6 +78,8 @@ fn unify_decimals(history: &mut History) {
     let is_text = |id: &ValueId| matches!(history.item(*id), Item::Text(_));
     let values = history.operations().flat_map(|one| [one.argument_id(), one.result_id()]).filter(is_text);
     let mut numbers: FxHashMap<ValueId, Value> = values.filter_map(|id| Some((id, number_of(id)?))).collect();
+
+    // For each of these numbers, the spellings in which it was written.
     let mut written: FxHashMap<Value, FxHashSet<ValueId>> =
         numbers.values().map(|number| (number.clone(), FxHashSet::default())).collect();
     for id in history
@@ -78,6 +90,7 @@ fn unify_decimals(history: &mut History) {
         number_of(id).and_then(|number| written.get_mut(&number)).map(|spellings| spellings.insert(id));
     }
     numbers.retain(|_, number| written[number].len() <= 1);
+
     let columns = history.columns_mut();
     for id in columns.argument.iter_mut().chain(columns.result) {
         *id = numbers.get(id).map_or(*id, |number| columns.values.intern(number.clone()));

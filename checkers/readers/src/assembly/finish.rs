@@ -56,6 +56,7 @@ impl Assembly {
         Ok((notation::conclude(history, &mut account, &self.renaming), account))
     }
 
+    /// Puts collected events in order, and finishes the history unless the text as a whole has a problem.
     fn build(&mut self) -> Result<History, EventError> {
         if let Order::Collected(collected) = &mut self.order {
             self.account.sound_events = 0;
@@ -68,15 +69,18 @@ impl Assembly {
                 self.begin_again().map_err(|error| self.misfit().unwrap_or(error))?;
             }
         }
+
         if let Some(misfit) = self.misfit() {
             return Err(misfit);
         }
         if let (0, Some(ReadError::Malformed { place, problem, .. })) = (self.events(), self.account.error()) {
             return Err((place, problem));
         }
+
         if let Some(problem) = self.account.dates.contradiction(&self.renaming) {
             return Err((START, problem));
         }
+        // With indices, the order does not depend on the times.
         if self.clock.mixes_units() && self.has_indices != Some(true) {
             return Err((self.clock.late.unwrap_or(START), moment::MIXED_UNITS.to_owned()));
         }
@@ -85,6 +89,7 @@ impl Assembly {
                 format!("the times have no unit{}, or give the unit: --rename time=time_s", moment::SERIAL_DATES);
             return Err((START, problem));
         }
+
         if let (0, Some((place, line))) = (self.events(), &self.account.first_noise) {
             let any_text = || format!("{EXPECTED}; for a text of another form, --pattern names the fields of a line");
             let expected = notation_of(line).map_or_else(any_text, str::to_owned);
@@ -93,7 +98,9 @@ impl Assembly {
                 format!("no line is an event, and the first is `{line}`: {expected}"),
             ));
         }
+
         let history = std::mem::take(&mut self.history).finish();
+        // Indices may repeat if each process counts its own events.
         if let Some((position, place, index)) = self.duplicate
             && (self.clock.is_far_back || !processes_count_their_events(&history, position))
         {

@@ -244,6 +244,7 @@ fn misfit(event: &ClientEvent, value: Item<'_>, function: Function<'_>, open: Op
     let Some(items) = keyed(value, function) else {
         let needs_key = match event.event_type {
             EventType::Invoke => true,
+            // A completion may leave out its value, unless the value is the answer.
             EventType::Ok => value != Item::Nil || takes_nothing,
             EventType::Fail | EventType::Info => false,
         };
@@ -252,6 +253,8 @@ fn misfit(event: &ClientEvent, value: Item<'_>, function: Function<'_>, open: Op
             format!("found a {function} of {kind} in a history of independent keys: expected `[key value]`")
         });
     };
+
+    // A completion must have the key of its invocation.
     let open = open.filter(|open| event.event_type != EventType::Invoke && open.argument_id() != event.value)?;
     let opened = keyed(open.history().item(open.argument_id()), function)?;
     let (key, opened_key) = (items.iter().next()?, opened.iter().next()?);

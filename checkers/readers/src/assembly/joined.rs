@@ -62,27 +62,32 @@ impl Joined {
 
     /// Merges all events into one order, each with the number of its file. The flag is true if indices gave the order.
     pub(crate) fn into_order(mut self) -> Result<(Vec<(usize, CollectedEvent)>, bool), WrongInFile> {
+        // Indices give the order only if each event has one, and no two have the same.
         let mut indices = FxHashSet::default();
         let has_index = self.files.iter().flatten().all(|event| event.index.is_some_and(|index| indices.insert(index)));
         if !has_index {
             self.check_times()?;
             self.separate_processes();
         }
-        let key = |event: &JoinedEvent, latest: u64| match (has_index, event.index) {
+
+        let moment_of = |event: &JoinedEvent, latest: u64| match (has_index, event.index) {
             (true, Some(index)) => index,
             // Within a file, the order of the lines takes precedence.
             _ => event.time.unwrap_or(latest).max(latest),
         };
         let mut all = Vec::with_capacity(self.len());
         let mut files: Vec<_> = self.files.into_iter().map(|events| (0, events.into_iter().peekable())).collect();
+
         loop {
+            // Of events at the same moment, invocations come first, so that their operations overlap.
             let next = files.iter_mut().enumerate().filter_map(|(file, (latest, events))| {
                 let event = events.peek()?;
                 let is_completion =
                     matches!(&event.parsed, ParsedEvent::Client(event, _) if event.event_type != EventType::Invoke);
-                Some((key(event, *latest), is_completion, file))
+                Some((moment_of(event, *latest), is_completion, file))
             });
             let Some((moment, _, file)) = next.min() else { return Ok((all, has_index)) };
+
             let (latest, events) = &mut files[file];
             *latest = if has_index { 0 } else { moment };
             if let Some(JoinedEvent { place, parsed, .. }) = events.next() {
@@ -106,6 +111,7 @@ impl Joined {
     /// Renumbers processes if one appears in two files at the same time, because each file then counts its clients from
     /// 0.
     fn separate_processes(&mut self) {
+        // For each process, its first and its last time in each file.
         let mut spans: FxHashMap<u32, Vec<(u64, u64)>> = FxHashMap::default();
         for events in &self.files {
             let mut of_file: FxHashMap<u32, (u64, u64)> = FxHashMap::default();
@@ -117,13 +123,15 @@ impl Joined {
             }
             of_file.into_iter().for_each(|(process, span)| spans.entry(process).or_default().push(span));
         }
-        let overlap = |spans: &mut Vec<(u64, u64)>| {
+
+        let have_overlap = |spans: &mut Vec<(u64, u64)>| {
             spans.sort_unstable();
             spans.windows(2).any(|pair| pair[1].0 <= pair[0].1)
         };
-        if !spans.values_mut().any(overlap) {
+        if !spans.values_mut().any(have_overlap) {
             return;
         }
+
         let mut numbers: FxHashMap<(usize, u32), u32> = FxHashMap::default();
         for (file, events) in self.files.iter_mut().enumerate() {
             for event in events {

@@ -8,11 +8,13 @@ pub(crate) fn number(token: &str) -> Result<Value, String> {
     if let Some(number) = small(token.as_bytes()) {
         return Ok(Value::Int(number));
     }
+
     let (sign, digits) = match token.as_bytes() {
         [b'-', ..] => ("-", &token[1..]),
         [b'+', ..] => ("", &token[1..]),
         _ => ("", token),
     };
+    // Clojure's integers: `7N`, `0x1F`, the octal `017`, and `2r101` with its radix.
     if let Some(digits) = digits.strip_suffix('N').filter(|digits| is_digits(digits)) {
         return whole(token, sign, digits, 10);
     }
@@ -31,6 +33,8 @@ pub(crate) fn number(token: &str) -> Result<Value, String> {
             _ => Err(format!("found the radix {radix}: expected one from 2 to 36")),
         };
     }
+
+    // A ratio such as `1/3` stays text.
     if let Some((numerator, denominator)) = digits.split_once('/') {
         let is_ratio = is_digits(numerator) && is_digits(denominator) && denominator.bytes().any(|digit| digit != b'0');
         return if is_ratio { Ok(Value::text(&format!("{sign}{digits}"))) } else { Err(no_number(token)) };

@@ -148,6 +148,7 @@ impl Column {
             ("_sec", SECOND),
             ("_seconds", SECOND),
         ];
+
         // Spreadsheets have `Start (ms)` or `start [ms]`.
         let name = name.trim().trim_end_matches([')', ']']).to_ascii_lowercase().replace([' ', '(', '['], "_");
         let timed = units.iter().find_map(|(suffix, unit)| {
@@ -156,6 +157,8 @@ impl Column {
         });
         // Without a unit in the name, each duration has its own.
         let timed = timed.or_else(|| is_duration(&name).then_some((Column::Duration, None)));
+
+        // Only times have units, so `value_s` is no value.
         timed.filter(|(column, _)| column.is_time()).or_else(|| Some((Column::named(&name)?, None)))
     }
 }

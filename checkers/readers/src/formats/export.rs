@@ -28,10 +28,13 @@ pub(crate) fn entries(text: &[u8], whole: &Whole<'_>) -> Result<Vec<u8>, ReadErr
         entries.push((time, at..end));
         at = end;
     }
+
+    // If the newest entry is first, all are reversed. Sorting would leave equal times in the wrong order.
     let times = || entries.iter().filter_map(|(time, _)| *time);
     if times().next() > times().next_back() {
         entries.reverse();
     }
+
     let mut lines = Vec::with_capacity(text.len() + 16 * entries.len());
     for (_, range) in entries {
         // Wrapped in a field, so that the line is read as a log entry and not as another export.

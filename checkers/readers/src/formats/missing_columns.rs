@@ -91,11 +91,14 @@ impl<'t> Sample<'t> {
         if !has(Column::Function) {
             missing.push((Column::Function, self.only(is_function)));
         }
-        let typed = self.only(|cell| event_type::spelled(cell).is_some()).filter(|_| has_invocations(self.table));
+
+        let column_with_types =
+            self.only(|cell| event_type::spelled(cell).is_some()).filter(|_| has_invocations(self.table));
         match [Column::Start, Column::End, Column::Duration].map(has) {
+            // A table of events needs a type. One of operations needs two of the start, the end and the duration.
             _ if has(Column::Type) => {}
-            [false, false, _] if typed.is_some() || has(Column::Time) || has(Column::Index) => {
-                missing.push((Column::Type, typed));
+            [false, false, _] if column_with_types.is_some() || has(Column::Time) || has(Column::Index) => {
+                missing.push((Column::Type, column_with_types));
             }
             [false, false, false] => {
                 let (start, end) = self.start_and_end().unzip();

@@ -74,21 +74,23 @@ impl Names {
             let problem = format!("line {line} names no lock, although the log has several: expected a name in each");
             return Err(Problem::from(problem).or_rename(self.fields.keys().map(|field| (field, "ignored"))));
         }
+
+        // The field that names the lock may mean something else, above all if some rows lack it.
         let is_partial = self.first_unnamed.is_some();
         for (field, &(line, is_chosen)) in &self.fields {
             // Loggers have a `name`, too, and a write may name the row that it changes.
             let is_vague = locks.len() > 1 && (self.fields.len() > 1 || plain(field) == "name");
             if !is_chosen && (is_partial || is_vague) {
-                let (field, line, meaning) = (field.clone(), line as usize, Some("ignored".to_owned()));
                 account.known_suspects.push(Suspect {
-                    field,
-                    line,
-                    meaning,
+                    field: field.clone(),
+                    line: line as usize,
+                    meaning: Some("ignored".to_owned()),
                     understood: "lock",
                     is_likely: is_partial,
                 });
             }
         }
+
         // Any contents raise the suspicion. It is likely if they behave like the names of locks, and dropped otherwise.
         let is_short = account.records < FEW_RECORDS;
         for ignored in &mut account.ignored {

@@ -45,29 +45,36 @@ pub(super) struct Rows {
     names: Names,
     /// Fields with a known name that were ignored, but may have a meaning.
     suspects: Vec<Suspect>,
-    /// The first line with the status `info`, and true if another has the status `ok`.
-    statuses: (Option<u32>, bool),
+    /// The status `info` may be the level of a logger, but beside `ok` also an unknown outcome.
+    first_info_line: Option<u32>,
+    has_ok_status: bool,
 }
 
 impl Model for Rows {
     fn add(&mut self, record: &Record<'_>, tally: &mut Tally) -> Result<(), Rejection> {
         let mut fields = self.lexicon.fields(record);
-        let role = fields.all(Field::Event).chain(fields.all(Field::Mode)).find(|found| self.is_foreign(found));
-        let role = role.filter(|found| !found.cell().is_nested()).map(|found| {
+        // An unknown word such as `role=joining` is a problem only if the record would otherwise count as a write.
+        let foreign = fields.all(Field::Event).chain(fields.all(Field::Mode)).find(|found| self.is_foreign(found));
+        let unknown_role = foreign.filter(|found| !found.cell().is_nested()).map(|found| {
             found.wrong("a role, such as leader or follower, or an `event`").or_rename([(found.name(), "ignored")])
         });
+
         for found in fields.all(Field::Status) {
             let is = |word| self.renaming.of(&found.text).eq_ignore_ascii_case(word);
-            self.statuses = (self.statuses.0.or(is("info").then_some(record.line)), self.statuses.1 || is("ok"));
+            self.first_info_line = self.first_info_line.or(is("info").then_some(record.line));
+            self.has_ok_status = self.has_ok_status || is("ok");
         }
+
         fields.ignore(|found| !found.text.is_empty() && self.is_foreign(found));
         self.tool = self.tool.or(record.preset.map(|preset| preset.tool));
         let (kind, time) = self.kind(&fields, record)?;
         if kind == Kind::Wrote && fields.get(Field::Event).is_none() {
-            role.or_else(|| report_of_node(&fields)).map_or(Ok(()), Err)?;
+            unknown_role.or_else(|| report_of_node(&fields)).map_or(Ok(()), Err)?;
         }
         fields.are_distinct()?;
         self.ignore_ambiguous(&mut fields, kind, record.line);
+
+        // A refused request has changed nothing, so it gets no row.
         let mut is_refused = kind == Kind::Refused;
         for found in [Field::Outcome, Field::Status, Field::Error].into_iter().flat_map(|field| fields.all(field)) {
             let expected = "an outcome: ok or refused, to which --rename translates other words";
@@ -115,15 +122,23 @@ impl Rows {
                 && (found.count().is_some()
                     || kind == Kind::Read && Kind::from_word(self.renaming.of(&found.text)).is_none())
         };
-        let results = fields.all(Field::Status).filter(|found| is_data(found));
-        let results = results.filter(|found| is_refusal(Field::Status, self.renaming.of(&found.text)) == Some(true));
+
+        // As an outcome, such a result would matter only if it is a refusal.
+        let refusals = fields.all(Field::Status).filter(|found| is_data(found));
+        let refusals = refusals.filter(|found| is_refusal(Field::Status, self.renaming.of(&found.text)) == Some(true));
         let modes = fields.all(Field::Event).filter(|found| {
             kind == Kind::Acquired && !fields.has(Field::Mode) && is_shared(self.renaming.of(&found.text)) == Some(true)
         });
-        for (found, meaning) in results.map(|found| (found, "status")).chain(modes.map(|found| (found, "mode"))) {
+
+        for (found, meaning) in refusals.map(|found| (found, "status")).chain(modes.map(|found| (found, "mode"))) {
             if self.suspects.iter().all(|suspect| suspect.field != found.name()) {
-                let (field, line, meaning) = (found.name().to_owned(), line as usize, Some(meaning.to_owned()));
-                self.suspects.push(Suspect { field, line, meaning, understood: "ignored", is_likely: true });
+                self.suspects.push(Suspect {
+                    field: found.name().to_owned(),
+                    line: line as usize,
+                    meaning: Some(meaning.to_owned()),
+                    understood: "ignored",
+                    is_likely: true,
+                });
             }
         }
         fields.ignore(is_data);
@@ -191,6 +206,7 @@ impl Rows {
             && !others.any(|named| Kind::is_mentioned(self.renaming.of(&named.cell.text())))
     }
 
+    /// Reads the fields of a record of this kind. `time` is the field that says when it happened.
     fn row(&mut self, fields: &Fields<'_, Field>, kind: Kind, time: Field, line: u32) -> Result<Row, Problem> {
         let token = fields
             .get(Field::Token)
@@ -198,6 +214,7 @@ impl Rows {
                 found.count().ok_or_else(|| found.wrong("a whole number").or_rename([(found.name(), "ignored")]))
             })
             .transpose()?;
+
         // A role describes the node that logged the line, so prefer any other holder field to `leader`.
         let is_role = matches!(kind, Kind::Leads | Kind::Follows);
         let holder =
@@ -207,14 +224,17 @@ impl Rows {
         let holder = holder.map(|found| &*found.text).or(is_anonymous.then_some("a client"));
         let holder =
             self.text(holder.ok_or_else(|| Problem::new(0, "found no `holder`: --rename OLD=holder names it"))?);
+
         let lock = fields.get(Field::Lock).map(|lock| match fields.get(Field::Namespace) {
             Some(namespace) => self.text(&format!("{}/{}", namespace.text, lock.text)),
             None => self.text(&lock.text),
         });
+
         if let Some(found) = fields.get(Field::Expires).filter(|_| self.expiry.is_none()) {
             self.expiry = Some(found.name().to_owned());
         }
         self.has_roles |= is_role;
+
         let mut moment =
             |field| fields.get(field).filter(|found| found.text != "-").map(|found| self.times.read(found)).transpose();
         Ok(Row {
@@ -247,6 +267,7 @@ impl Rows {
     pub(crate) fn finish(&mut self, account: &mut Account) -> Result<(), Problem> {
         self.times.check()?;
         self.times.order_dates(&self.renaming, account)?;
+
         let is_reversed = |row: &&Row| {
             row.kind == Kind::Acquired
                 && [row.released, row.expires].into_iter().flatten().any(|end| end.is_before(row.at))
@@ -258,23 +279,30 @@ impl Rows {
             );
             return Err(self.ends_as_lengths(problem));
         }
-        if let (Some(line), true) = self.statuses {
+
+        if self.has_ok_status
+            && let Some(line) = self.first_info_line
+        {
             let problem = format!(
                 "the status `info` in line {line} may be an unknown outcome, since others are `ok`: --rename translates it to ok or refused"
             );
             return Err(problem.into());
         }
+
         let is_date = |row: &Row| matches!(row.at, Timestamp::Exact(time) | Timestamp::MonthFirst(time) if time > 1_000_000_000 * SECOND);
         if self.times.has_numbers() && self.times.calendar_unit().is_none() && self.all.iter().any(is_date) {
             let problem = "found dates beside numbers that do not count from 1970: expected all times from one clock";
             return Err(self.ends_as_lengths(problem.to_owned()));
         }
+
         // Small whole numbers may have any unit, which matters only beside times and durations that have one.
         let has_units = self.times.has_units || self.all.iter().any(|row| row.lasts.is_some());
         let unit = self.times.evident_unit().or((!has_units || !self.times.has_numbers()).then_some(1));
         self.times.unit =
             unit.ok_or_else(|| self.times.lacks_unit(": expected dates, or names with a unit", &["s", "ms"]))?;
-        (account.tool, account.unit) = (self.tool, self.times.assumed_unit());
+
+        account.tool = self.tool;
+        account.unit = self.times.assumed_unit();
         account.known_suspects.append(&mut self.suspects);
         self.names.finish(&self.all, account)
     }

@@ -126,26 +126,32 @@ fn mark_nested(events: &mut [Event]) {
 }
 
 impl Lock {
+    /// Applies the next event to the lease of its holder.
     fn add(&mut self, event: Event) {
         let Event { at, kind, ref holder, token, is_nested, line, .. } = event;
         let is_new = !self.leases.contains_key(holder);
         let lease = self.leases.get_mut(holder).and_then(Option::as_mut);
         let is_live = lease.as_ref().is_some_and(|lease| lease.expires.is_none_or(|end| at <= end));
-        let shared =
+        let hold_mark =
             if lease.as_ref().is_some_and(|lease| lease.mark == Mark::Shared) { Mark::Shared } else { Mark::Plain };
-        let (holder, is_shared) = (Arc::clone(holder), event.is_shared == Some(true));
+        let holder = Arc::clone(holder);
+        let is_shared = event.is_shared == Some(true);
+
         match (kind, lease) {
             (Kind::Asked, _) => _ = self.asked.insert(holder, at),
             // Ignores the end or renewal of an old lease if its holder already has a newer one.
             (Kind::Renewed | Kind::Released | Kind::Expired | Kind::Follows, Some(lease))
                 if token.is_some() && token < lease.token => {}
             (Kind::Renewed, Some(lease)) => lease.renew(&event),
-            (Kind::Acquired, Some(lease)) if is_nested && is_live && is_shared == (shared == Mark::Shared) => {
+            // The holder acquires again in the same mode.
+            (Kind::Acquired, Some(lease)) if is_nested && is_live && is_shared == (hold_mark == Mark::Shared) => {
                 lease.depth += 1;
                 lease.mark = if token.is_some() && !is_shared { Mark::MaybeReentrant } else { lease.mark };
                 lease.renew(&event);
             }
+            // A shared hold inside an exclusive one.
             (Kind::Acquired, Some(lease)) if is_nested && is_live && is_shared => lease.shared_holds += 1,
+            // An exclusive hold inside shared ones.
             (Kind::Acquired, Some(lease)) if is_nested && is_live => {
                 let shared_holds = lease.depth + 1;
                 self.begin(event, Mark::Plain).shared_holds = shared_holds;
@@ -164,18 +170,22 @@ impl Lock {
             (Kind::Released, Some(lease)) if lease.depth > 0 => lease.depth -= 1,
             // The shared holds remain after the exclusive one.
             (Kind::Released, Some(lease)) if is_live && lease.shared_holds > 0 => {
-                let (depth, expires) = (lease.shared_holds - 1, lease.expires);
+                let depth = lease.shared_holds - 1;
+                let expires = lease.expires;
                 self.end(&holder, Some((at, line)));
                 self.begin(Event { is_shared: Some(true), expires, ..event }, Mark::Shared).depth = depth;
             }
             (Kind::Released | Kind::Expired | Kind::Follows, _) => self.end(&holder, Some((at, line))),
+            // The line need not name a holder, so it ends the latest lease.
             (Kind::Vacated, _) => self.latest.take().into_iter().for_each(|latest| self.end(&latest, Some((at, line)))),
             (Kind::Began, _) => {
-                self.push(at, LockEvent::Began { holder, token: token.unwrap_or_default() }, line, shared)
+                self.push(at, LockEvent::Began { holder, token: token.unwrap_or_default() }, line, hold_mark)
             }
             (Kind::Fenced, _) => self.push(at, LockEvent::Fenced { holder }, line, Mark::Plain),
             (Kind::Wrote | Kind::Read, _) => match token {
-                Some(token) if kind == Kind::Read => self.push(at, LockEvent::Accepted { holder, token }, line, shared),
+                Some(token) if kind == Kind::Read => {
+                    self.push(at, LockEvent::Accepted { holder, token }, line, hold_mark)
+                }
                 Some(token) => self.push(at, LockEvent::Accepted { holder, token }, line, Mark::Plain),
                 None if kind == Kind::Wrote => self.push(at, LockEvent::Began { holder, token: 0 }, line, Mark::Write),
                 None => self.plain_reads += 1,

@@ -233,7 +233,7 @@ impl Catalogue {
                 continue;
             };
 
-            // `at` stays: it now holds the next leaf, or a blank one. Inner fields go to the end, and get their own turn.
+            // `at` stays, since it will hold the next leaf or a blank one. Inner fields get their turn at the end.
             self.fields[field].is_opened = true;
             if children.is_empty() {
                 leaves[at].role = Role::Blank;

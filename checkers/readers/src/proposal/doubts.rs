@@ -54,7 +54,7 @@ impl Survey {
         questions.into_iter().for_each(|(at, question)| self.ask(at, question));
         self.list_alternatives(history, totals);
 
-        // A read without an answer hardly found nothing if no read has a value, or in HTTP, where that is a 404.
+        // A missing answer is no plausible nil if no read has a value, or in HTTP, where a missing key is a 404.
         if !totals.have_read_value || self.statuses.has_http {
             self.questions
                 .iter_mut()
@@ -227,11 +227,11 @@ impl UnusedField {
     /// True if only failures set it, so that it may show one of them to be a timeout or an answer.
     fn is_of_failures(&self) -> bool {
         let is_set_by = |event_type| self.kinds.iter().any(|kind| kind.event_type == event_type && kind.set > 0);
-        let is_timeout = self.contents().any(is_no_answer);
         if !is_set_by(EventType::Fail) {
             return false;
         }
 
+        let is_timeout = self.contents().any(is_no_answer);
         // Successes have messages too, so only a timeout stands out: `msg=timeout` among `msg=done`.
         if self.is_descriptive() { is_timeout } else { !is_set_by(EventType::Ok) && !is_set_by(EventType::Invoke) }
     }

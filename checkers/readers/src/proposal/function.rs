@@ -118,7 +118,7 @@ impl Function {
         let is_of_set = matches!(&*self.name, "add" | "remove");
         let role = match renaming.within(&self.name, &field.path) {
             _ if matches!(leaf.role, Role::Naming | Role::Blank) => return leaf.role,
-            // `delete:deleted=existed`. But `put:result=previous` becomes an entry of `results`, so the field keeps its role.
+            // `delete:deleted=existed`. But `put:result=previous` goes to `results`, so the field keeps its role.
             Some(new) if field.path != "result" || new == IGNORED => match Role::new(new, field.place) {
                 // A set says in its result whether it has changed.
                 Role::Detail(APPLIED) if is_of_set => Role::Of(Column::Result),

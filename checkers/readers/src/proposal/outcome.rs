@@ -239,10 +239,7 @@ impl<'a, 'r> Evidence<'a, 'r> {
         let error = self.filled(leaves, ERROR);
         error.into_iter().for_each(|leaf| self.consult(leaf, None));
         let error_text = error.map(|leaf| self.cell(&leaf).text());
-        let error_text = error_text
-            .as_deref()
-            .map(|error_text| error_text.trim_start_matches(':'))
-            .filter(|error_text| is_error(error_text));
+        let error_text = error_text.as_deref().map(|text| text.trim_start_matches(':')).filter(|text| is_error(text));
         // Each status is judged together with this error.
         let base = Ending { function: &function.name, status: None, is_truth: false, error: error_text };
 

@@ -102,7 +102,7 @@ impl Proposer {
         uses.filter(move |(_, one)| one.field == field)
     }
 
-    /// Decides whether a `version` or a `revision` is a counter of the store. If it is that of a program, it loses its role.
+    /// Decides whether a `version` or a `revision` is a counter of the store. A program's loses its role.
     fn settle_counter(&mut self, field: usize, is_complete: bool) {
         let known = &self.catalogue.fields[field];
         let Role::Detail(Detail::Answer(name @ ("version" | "revision"))) = known.role else { return };
@@ -114,7 +114,7 @@ impl Proposer {
         }
         let Some((_, first)) = uses.clone().next() else { return };
 
-        // Any of these is a sign of a counter. The version of a program is the same in all records, invocations included.
+        // The signs of a counter. The version of a program is the same in all records, invocations included.
         let varies = uses.clone().any(|(_, one)| one.varies || one.first != first.first);
         let is_of_answer =
             (known.place != Place::Top || name == "revision") && uses.clone().any(|(_, one)| one.is_ever_set);
@@ -342,8 +342,8 @@ impl Shared {
         self.has_conditional && self.setters.iter().all(|setter| is_conditional(*setter))
     }
 
-    /// The stake for `invalid` if the zero of this field is judged, or `None` unless a write has a use for it. Counters and
-    /// etags of 0 were not recorded.
+    /// The stake for `invalid` if the zero of this field is judged, or `None` unless a write has a use for it.
+    /// Counters and etags of 0 were not recorded.
     fn stake_if_judged(&self, role: Role, name: &str) -> Option<Stake> {
         let Role::Detail(detail) = role else { return None };
         let function = StoreFunction::named(name).filter(|function| !function.is_read())?;

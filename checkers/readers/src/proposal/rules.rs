@@ -49,7 +49,7 @@ impl Proposer {
             let rules = self.word_rules(function).into_iter().chain(self.field_rules(function));
             mapping.rules.extend(rules.map(|rule| self.recognising(Owned { function, rule })));
 
-            // `functions` translates a word such as `PUT`, and `results` holds a renaming such as `put:result=previous`.
+            // `functions` translates a word such as `PUT`, and `results` holds `put:result=previous`.
             if let Naming::Word { word, .. } = &function.naming
                 && word.trim_start_matches(':') != function.name
             {

@@ -55,9 +55,11 @@ impl Reader {
         if path.is_dir() {
             return self.follow(&history_in(path)?, options, is_over, look);
         }
+
         let name = path.display().to_string();
         let source = match path {
             _ if path == Path::new("-") => Source::Pipe(DeadlineReader::new(io::stdin(), None)),
+            // A named pipe or a device
             _ if path.exists() && !path.is_file() => {
                 Source::Pipe(DeadlineReader::new(NamedPipe(path.to_owned(), None), None))
             }
@@ -66,6 +68,7 @@ impl Reader {
                 Err(source) => return Err(ReadError::Io { file: name, source }),
             },
         };
+
         let now = Instant::now();
         let mut growing = Growing { source, bytes_read: 0, last: now, last_pause: now, is_over };
         let origin = Origin::with_reader(&name, self);

@@ -128,6 +128,8 @@ impl<'a, N: Notation> Merge<'a, N> {
         if let Some(Stop { problem, .. }) = progress.stopped {
             return Err(self.origin.malformed(self.place(text, problem.at), problem.sentence));
         }
+
+        // An incomplete event at the end waits for the next piece.
         let left_over = &text[progress.consumed..];
         if left_over.len() > LONGEST {
             let problem = format!("found {} of more than {} MiB: expected a shorter one", N::UNIT, LONGEST >> 20);
@@ -135,6 +137,7 @@ impl<'a, N: Notation> Merge<'a, N> {
         }
         self.left_over.extend_from_slice(left_over);
         self.tried = left_over.len();
+
         self.state = progress.state;
         self.column = if lines == 0 { self.column + column } else { column };
         self.lines += lines;

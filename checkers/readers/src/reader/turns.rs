@@ -35,18 +35,17 @@ use crate::source::pieces::{Following, Piece, Pieces};
 pub(crate) fn read<N: Notation>(
     notation: &N,
     origin: Origin<'_>,
-    pieces: Pieces<impl Read + Send>,
-    assembly: Assembly,
+    mut pieces: Pieces<impl Read + Send>,
+    mut assembly: Assembly,
     options: &ReadOptions,
     mut look: Option<&mut Look<'_>>,
 ) -> Result<Assembly, ReadError> {
-    let mut pieces = pieces;
     let beginning = notation.beginning();
-    let mut assembly = assembly;
     let decoder = std::mem::take(&mut assembly.decoder);
     let new_buffers =
         || Buffers { bytes: Vec::new(), batch: Batch::new(&origin.reader.renaming, &decoder), reading: None };
     let mut merge = Merge::new(notation, origin, options, assembly);
+
     // The calling thread reads the first piece. A short text has no other pieces. In a long text, the first piece shows
     // the state in which later pieces start.
     let mut buffers = new_buffers();
@@ -54,10 +53,12 @@ pub(crate) fn read<N: Notation>(
         buffers.read(notation, beginning, &piece);
         buffers.merge_and_show(&mut merge, piece, &mut look);
     }
+
     if options.threads <= 1 || look.is_some() {
         while !merge.has_ended()
             && let Some(piece) = buffers.take(&mut pieces)
         {
+            // A piece that continues an event can only be parsed together with the text before it.
             if merge.is_between_events(merge.state()) {
                 buffers.read(notation, merge.state(), &piece);
             }
@@ -74,6 +75,7 @@ pub(crate) fn read<N: Notation>(
             queue: Mutex::new(Queue { empty, parsed: BTreeMap::new(), turn: 1, has_ended: false }),
             turn_ended: Condvar::new(),
         };
+
         thread::scope(|scope| {
             for _ in 1..options.threads {
                 scope.spawn(|| turns.work(notation));

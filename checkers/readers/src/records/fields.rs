@@ -88,13 +88,18 @@ impl<F> Default for Lexicon<F> {
 const REMEMBERED: usize = 1_000;
 
 impl<F: Field> Lexicon<F> {
+    /// The meaning of a name, and the suspicions that it may raise.
     fn entry(&mut self, name: &str) -> Entry<F> {
         if let Some(entry) = self.by_name.get(name) {
             return *entry;
         }
+
         let plain = plain(name);
+        // A part with `=` in front must be the whole name.
         let is_in = |part: &&str| plain.contains(part) || part.strip_prefix('=') == Some(&plain);
         let has_any = |parts: &[&str]| plain != "ignored" && parts.iter().any(is_in);
+
+        // The first suspicion gets the lowest bit.
         let bits = |is_set: &dyn Fn(&Suspicion<F>) -> bool| {
             F::SUSPICIONS.iter().rev().fold(0, |bits, suspicion| bits << 1 | u16::from(is_set(suspicion)))
         };
@@ -102,6 +107,7 @@ impl<F: Field> Lexicon<F> {
         let by_content = bits(&|suspicion| !is_harmless && suspicion.by_content.is_some());
         let entry =
             Entry { meaning: F::named(name), by_name: bits(&|suspicion| has_any(suspicion.by_name.0)), by_content };
+
         if self.by_name.len() < REMEMBERED {
             self.by_name.insert(name.into(), entry);
         }

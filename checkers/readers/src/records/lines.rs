@@ -105,10 +105,12 @@ impl Scan<'_> {
     }
 
     fn top_object(&mut self, at: usize, more: bool) -> Option<usize> {
+        // The fast path, for records of the usual shape.
         let end = self.add_usual(self.text, at);
         if end > at {
             return Some(end - at);
         }
+
         let rest = &self.text[at..];
         let error = match object_at(rest) {
             Ok((fields, length)) => {
@@ -119,10 +121,13 @@ impl Scan<'_> {
             Err(error) if error.is_eof() && more => return None,
             Err(error) => error,
         };
+
+        // Unless it looks like JSON over several lines, the text is read as a line of a log.
         let is_open = rest.lines().next().is_some_and(|line| line.trim_end().ends_with(['{', ',']));
         if error.line() == 1 || !is_open || !rest[1..].trim_start().starts_with('"') {
             return self.top_line(at, more);
         }
+
         // An object over several lines. The line with the error may begin the next one.
         let problem = json_error::problem(&error, rest, "the end of the text");
         let length = memrchr(b'\n', &rest.as_bytes()[..problem.at]).map_or(rest.len(), |newline| newline + 1);
@@ -237,7 +242,8 @@ impl Scan<'_> {
     fn object(&mut self, record: Record<'_>, depth: usize) -> Option<Problem> {
         // A new binding has a shorter lifetime, so it can take fields that live only as long as this call.
         let mut record = record;
-        let (scanner, used) = (self.scanner, self.tally.used);
+        let scanner = self.scanner;
+        let used_before = self.tally.used;
         let partial = match self.add(&mut record, scanner) {
             Ok(()) => return None,
             Err(Rejection::Wrong(problem)) => return Some(problem),
@@ -247,6 +253,7 @@ impl Scan<'_> {
             Err(_) if scanner.is_unlike_records(&record) => None,
             Err(rejection) => rejection.problem(),
         };
+
         // Loggers stamp the outer object.
         let vocabulary = scanner.vocabulary;
         let mapping = scanner.reader.mapping();
@@ -255,21 +262,25 @@ impl Scan<'_> {
         let stamp = |time| if vocabulary.is_ordered_by_time { time } else { Named { name: STAMP.into(), ..time } };
         let times: Vec<Named<'_>> = times.map(stamp).collect();
         let with_outer = [&times[..], &self.outer_fields(&record)].concat();
-        let (mut problem, first) = (None, self.nested.len());
+
+        let mut problem = None;
+        let first_nested = self.nested.len();
         let may_hold_records = |field: &&Named<'_>| match mapping {
             Some(mapping) => mapping.records.as_deref() == Some(&field.name),
             None => field.name != "ignored",
         };
         let fields = if depth < DEPTH { &record.fields[..] } else { &[] };
         for field in fields.iter().filter(may_hold_records) {
-            let earlier = &(first..self.nested.len());
+            let earlier = &(first_nested..self.nested.len());
             let added = if field.cell.is_list() { &with_outer } else { &times };
             problem = problem.or(self.inside(&field.cell, added, earlier, depth + 1));
-            if self.tally.used > used && depth == 0 && self.tally.envelope.is_none() {
+            if self.tally.used > used_before && depth == 0 && self.tally.envelope.is_none() {
                 self.tally.envelope = Some(field.written().to_owned());
             }
         }
-        if self.tally.used > used { problem } else { problem.or(partial).or_else(|| self.words_in(&record)) }
+
+        // An object with records inside is only their envelope, so its own problem does not count.
+        if self.tally.used > used_before { problem } else { problem.or(partial).or_else(|| self.words_in(&record)) }
     }
 
     /// The fields that stand beside a list of records may tell its objects or its clients from those of other lists.
@@ -303,20 +314,25 @@ impl Scan<'_> {
             let problems = items.iter().map(|item| self.inside(&Cell::Json(item.get()), added, earlier, depth + 1));
             return problems.fold(None, Option::or);
         }
+
+        // A text that is not one object may still be a line of a log, if it has several words or a brace.
         let whole = text.starts_with('{').then(|| object_at(text).ok()).flatten();
         let Some((mut fields, _)) = whole.filter(|(_, length)| *length == text.len()) else {
             return (!cell.is_nested() && text.contains([' ', '\t', '{'])).then(|| self.line(text, depth))?;
         };
+
+        // A copy is recognised by its known fields, in any order.
         let known = fields.iter().filter(|field| (self.scanner.vocabulary.is_field)(&field.name));
         let hash = known.fold(0, |hash, field| hash ^ FxBuildHasher.hash_one((&field.name, field.cell.text())));
         if self.nested[earlier.clone()] == [hash] {
             return None;
         }
+
         let is_new = |outer: &&Named<'_>| fields.iter().all(|field| field.name != outer.name);
         fields.extend(added.iter().filter(is_new).cloned().collect::<Vec<_>>());
-        let used = self.tally.used;
+        let used_before = self.tally.used;
         let problem = self.object(self.record(fields), depth);
-        self.nested.extend((self.tally.used > used && hash != 0).then_some(hash));
+        self.nested.extend((self.tally.used > used_before && hash != 0).then_some(hash));
         problem
     }
 }

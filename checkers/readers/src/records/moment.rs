@@ -46,16 +46,19 @@ fn with_unit(text: &str) -> Option<f64> {
         Some((f64::from(minutes) * 60.0 + seconds) * 1e9)
     };
     let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
+
     if let Some(length) = text.strip_prefix("PT") {
         let (minutes, rest) = length.split_once('M').unwrap_or(("", length));
         return seconds(minutes, rest.strip_suffix('S').unwrap_or(rest));
     }
+    // Without digits between the `m` and the `s`, these are milliseconds.
     if let Some((minutes, rest)) = text.strip_suffix('s').and_then(|length| length.split_once('m'))
         && is_number(rest)
         && !rest.is_empty()
     {
         return seconds(minutes, rest);
     }
+
     let number = text.trim_end_matches(|char: char| !char.is_ascii_digit() && char != '.');
     let unit = match text[number.len()..].trim() {
         "ns" => 1.0,

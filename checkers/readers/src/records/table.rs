@@ -42,6 +42,7 @@ impl Table {
             let mut header = Record { fields, source: "", preset: None, at: 0, line: 0 };
             header.translate(vocabulary.presets, renaming);
             let names: Vec<&str> = header.fields.iter().map(|field| &*field.name).collect();
+
             // A sentence may contain names of columns too, so an aligned header must consist mostly of them.
             let unknown = names.iter().filter(|name| !(vocabulary.is_field)(name)).count();
             // The prefix of a container's log would hide the name of the first column.
@@ -52,9 +53,12 @@ impl Table {
                 && !is_prefixed
                 && (table.separator != ' ' || unknown <= 1.max(names.len() / 3))
         };
-        let titles = || head.lines().filter(|line| !line.trim().is_empty()).take_while(|line| !line.contains('{'));
-        let aligned = titles().take(LINES).flat_map(|line| [2, 1].map(|blanks| Table::aligned(line, blanks)));
-        let table = titles().take(LINES).map(Table::separated).chain(aligned).find(fits)?;
+
+        // The header comes before any JSON. Separators are tried first, then gaps of two blanks, then of one.
+        let candidates = || head.lines().filter(|line| !line.trim().is_empty()).take_while(|line| !line.contains('{'));
+        let aligned = candidates().take(LINES).flat_map(|line| [2, 1].map(|blanks| Table::aligned(line, blanks)));
+        let table = candidates().take(LINES).map(Table::separated).chain(aligned).find(fits)?;
+
         let are_times = table.names.iter().map(|name| (vocabulary.is_time)(renaming.of(name))).collect();
         Some(Table { are_times, ..table.above(head) })
     }

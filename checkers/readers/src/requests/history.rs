@@ -30,12 +30,16 @@ pub(super) fn is_event(record: &Record<'_>) -> bool {
 
 /// Adds an event.
 pub(super) fn add(event: &Record<'_>, requests: &mut Requests, tally: &mut Tally) -> Result<(), Rejection> {
-    let (kind, function, progress) = (event.text("type"), event.text("f"), &mut requests.in_progress);
+    let kind = event.text("type");
+    let function = event.text("f");
+    let progress = &mut requests.in_progress;
     let time = event
         .text("time")
         .parse()
         .map(Timestamp::Exact)
         .map_err(|_| Problem::new(0, "found no `time` in nanoseconds"))?;
+
+    // A process without a number is the nemesis, whose faults are the trigger.
     let Ok(process) = event.text("process").parse() else {
         progress.has_healed |= function == "heal";
         let begins = function.starts_with("start-");
@@ -44,27 +48,32 @@ pub(super) fn add(event: &Record<'_>, requests: &mut Requests, tally: &mut Tally
         }
         return Ok(());
     };
+
     if let Some(open) = progress.open.remove(&process).filter(|_| kind != "invoke") {
         let outcome = match &*kind {
             "ok" => AttemptOutcome::Ok,
             "fail" => AttemptOutcome::Refused,
             _ => AttemptOutcome::TimedOut,
         };
-        (requests.all[open].end, requests.all[open].outcome) = (Some(time), Some(outcome));
+        requests.all[open].end = Some(time);
+        requests.all[open].outcome = Some(outcome);
     }
     if kind != "invoke" || progress.has_healed {
         return Ok(());
     }
-    let asked = event
+
+    let argument = event
         .fields
         .iter()
         .find(|field| field.name == "value" && function == "request")
         .and_then(|field| field.cell.fields());
-    let asked =
-        asked.ok_or_else(|| Problem::new(0, format_args!("`{function}` is an operation of another workload")))?;
+    let argument =
+        argument.ok_or_else(|| Problem::new(0, format_args!("`{function}` is an operation of another workload")))?;
+
+    // A request counts as timed out until its completion says otherwise.
     let mut fields =
         vec![Named::new("start_ns", Cell::bare(event.text("time"))), Named::new("outcome", Cell::bare("timed-out"))];
-    fields.extend(asked.into_iter().filter(|field| matches!(&*field.name, "class" | "deadline_ms")));
+    fields.extend(argument.into_iter().filter(|field| matches!(&*field.name, "class" | "deadline_ms")));
     requests.add_request(&event.with(fields), tally)?;
     requests.in_progress.open.insert(process, requests.all.len() - 1);
     Ok(())

@@ -22,13 +22,17 @@ const MAX_SECONDS: u64 = 3_600;
 pub(super) fn resolve(numbers: &[(usize, u64)], requests: &mut [Request]) -> Option<&'static str> {
     let mut sorted: Vec<u64> = numbers.iter().map(|(_, number)| *number).collect();
     sorted.sort_unstable();
-    let (least, most) = (*sorted.first()?, *sorted.last()?);
+    let least = *sorted.first()?;
+    let most = *sorted.last()?;
+
     let is_status =
         |(at, number): &&(usize, u64)| requests[*at].status.is_some_and(|status| u64::from(status) == *number);
-    let have_status = least >= 100 && most < 600 && 2 * numbers.iter().filter(is_status).count() > numbers.len();
-    if have_status || least == most && least > 0 && sorted.len() >= FEW {
+    let are_statuses = least >= 100 && most < 600 && 2 * numbers.iter().filter(is_status).count() > numbers.len();
+    let is_constant = least == most && least > 0 && sorted.len() >= FEW;
+    if are_statuses || is_constant {
         return Some(NO_DURATIONS);
     }
+
     let are_seconds = most <= MAX_SECONDS && (least == 0 || sorted[sorted.len() / 2] < MIN_MICROSECONDS);
     let (unit, note) = match are_seconds {
         true => (
@@ -42,6 +46,7 @@ pub(super) fn resolve(numbers: &[(usize, u64)], requests: &mut [Request]) -> Opt
              --rename duration=duration_ms",
         ),
     };
+
     for (at, number) in numbers {
         requests[*at].duration = Some(number.saturating_mul(unit));
     }

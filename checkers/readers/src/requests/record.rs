@@ -203,26 +203,33 @@ impl Requests {
 
     fn read_times(&mut self, fields: &Fields<'_, Field>, request: &mut Request) -> Result<(), Problem> {
         let get = |field| fields.get(field).filter(|found| found.text != "-");
-        let (start, time, length) = (get(Field::Start), get(Field::Time), get(Field::Duration));
+        let start = get(Field::Start);
+        let time = get(Field::Time);
+        let length = get(Field::Duration);
+
         // Some clients write 0 or -1 as the end of a request without an answer.
         let is_zero = |found: &Found<'_, Field>| found.text.parse().is_ok_and(|time: f64| time == 0.0);
         let end =
             get(Field::End).filter(|end| end.text != "-1" && (!is_zero(end) || start.or(time).is_none_or(is_zero)));
+
         // nginx's `$request_time` is known once the request has ended, and so is a status, and the `time` beside them.
-        let is_end = length.map_or(request.status.is_some(), |length| length.named.name == "request_time");
+        let is_time_the_end = length.map_or(request.status.is_some(), |length| length.named.name == "request_time");
         let (start, end) = match (start, end) {
-            (None, None) if is_end => (None, time),
+            (None, None) if is_time_the_end => (None, time),
             _ => (start.or(time), end),
         };
+
         request.start = start.map(|found| self.times.read(found)).transpose()?;
         request.end = end.map(|found| self.times.read(found)).transpose()?;
         request.duration = match length.map(Found::duration) {
+            // Beside both times, a duration is not needed, so it may be unreadable.
             Some(Err(_)) if start.is_some() && end.is_some() => None,
             duration => duration.transpose()?,
         };
         request.queued = get(Field::Queued).map(Found::duration).transpose()?;
         request.work_began = get(Field::WorkBegan).map(|found| self.later_times.read(found)).transpose()?;
         request.timeout = get(Field::Timeout).map(Found::duration).transpose()?;
+
         // `"deadline":"500ms"` and `"deadline_ms":500` count from the start, unless that is a date.
         if let Some(found) = get(Field::Deadline) {
             match duration_of(&found.text, found.unit).filter(|length| *length < DATE && !found.text.contains(':')) {

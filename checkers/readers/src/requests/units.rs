@@ -59,24 +59,27 @@ impl Requests {
     /// Returns the unit of times that are plain numbers, in nanoseconds.
     pub(super) fn unit_of_times(&self, notes: &mut Vec<String>) -> Result<u64, Problem> {
         let times = &self.times;
-        if let Some(unit) = (!times.has_numbers())
-            .then_some(1)
-            .or_else(|| times.calendar_unit())
-            .or_else(|| unit_by_durations(&self.all))
-        {
+        if !times.has_numbers() {
+            return Ok(1);
+        }
+        if let Some(unit) = times.calendar_unit().or_else(|| unit_by_durations(&self.all)) {
             return Ok(unit);
         }
+
         let evidence = Evidence::new(&self.all);
         let mut units = UNITS.map(|(unit, ending)| (evidence.distance(unit), unit, ending));
         units.sort_by(|(one, ..), (other, ..)| one.total_cmp(other));
-        let [(least, unit, ending), (next, other_unit, other), ..] = units;
+        let [(distance, unit, ending), (other_distance, other_unit, other_ending), ..] = units;
         let [name, other_name] = [unit, other_unit].map(|unit| unit_name(unit).unwrap_or_default());
+
+        // No unit is guessed without evidence, or beside times that have one.
         if evidence.took.is_none() && evidence.lasted.is_none() || times.has_units {
             return Err(times.lacks_unit(": expected dates, or names with a unit", &["ms", "s"]));
         }
-        if next - least < CLEAR {
-            return Err(times.lacks_unit(&format!(", and could be {name} or {other_name}"), &[ending, other]));
+        if other_distance - distance < CLEAR {
+            return Err(times.lacks_unit(&format!(", and could be {name} or {other_name}"), &[ending, other_ending]));
         }
+
         let guess =
             format!(", and {name} were assumed; for another unit, --rename to a name that ends in _s, _ms, _us or _ns");
         notes.push(times.lacks_unit(&guess, &[]).sentence);

@@ -47,17 +47,21 @@ impl Step {
         {
             return Some(Step::Decode(encoding.new_decoder_with_bom_removal()));
         }
+        // Binary data is left alone.
         if memchr(0, head).is_some() {
             return None;
         }
+
         // Inside quotes, an escape character is part of a value.
-        let outside = &head[..memchr(b'"', head).unwrap_or(head.len())];
-        if memmem::find(outside, &[ESCAPE, b'[']).is_some() {
+        let before_quotes = &head[..memchr(b'"', head).unwrap_or(head.len())];
+        if memmem::find(before_quotes, &[ESCAPE, b'[']).is_some() {
             return Some(Step::Colours(Colours::default()));
         }
         if begins_with_literal(head) {
             return Some(Step::Literals(Literals::default()));
         }
+
+        // Carriage returns end lines only in a text without line feeds.
         if memchr(b'\n', head).is_some() || memchr(b'\r', head).is_none() {
             return None;
         }

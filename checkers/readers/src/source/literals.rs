@@ -65,6 +65,7 @@ impl Literals {
         }
     }
 
+    /// Converts a byte outside a string.
     fn add(&mut self, byte: u8, out: &mut Vec<u8>) {
         if byte.is_ascii_whitespace() {
             if self.word.is_empty() && self.held.is_empty() {
@@ -74,24 +75,28 @@ impl Literals {
             }
             return;
         }
+
         let is_word = byte.is_ascii_alphanumeric() || b"_.+-$".contains(&byte) || byte >= 0x80;
         if is_word && self.held.is_empty() {
             self.word.push(byte);
             return;
         }
+
         let after_name = std::mem::take(&mut self.after_name) || !self.word.is_empty();
         // Ruby separates a key from its value by `=>`.
         let next = if byte == b'=' { b':' } else { byte };
         self.finish_word(next, out);
         match next {
+            // The colon of a symbol, `:ok`, is dropped.
             b':' if !after_name => {}
-            // Elixir marks a map: `%{`.
+            // The rest of `=>`, and Elixir's mark of a map: `%{`.
             b'>' | b'%' => {}
             b',' => self.held.push(byte),
             b'\'' | b'"' | b'`' => {
                 self.quote = Some(byte);
                 out.push(b'"');
             }
+            // A tuple becomes a list.
             b'(' => out.push(b'['),
             b')' => out.push(b']'),
             _ if is_word => self.word.push(byte),
@@ -107,6 +112,7 @@ impl Literals {
             b"" => {}
             // The prefix of a Python string: `b'…'`.
             [_] if next == b'\'' || next == b'"' => {}
+            // Before a colon, a number or a constant is a key, and needs quotes.
             word if next != b':' && is_number => out.extend_from_slice(word),
             b"true" | b"false" | b"null" if next != b':' => out.extend_from_slice(&word),
             b"True" if next != b':' => out.extend_from_slice(b"true"),
@@ -121,6 +127,7 @@ impl Literals {
                 out.push(b'"');
             }
         }
+
         let held = std::mem::take(&mut self.held);
         let is_last = matches!(next, b'}' | b']' | b')');
         out.extend(held.into_iter().filter(|byte| *byte != b',' || !is_last));

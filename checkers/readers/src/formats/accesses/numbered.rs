@@ -59,16 +59,19 @@ fn access(line: &str) -> Result<(Access<'_>, u32, Option<u64>), Problem> {
     line.expect(b',', EXPECTED)?;
     let value = line.number(false, EXPECTED)?;
     line.expect(b',', EXPECTED)?;
+
     let at = line.at;
     let session = line.number(false, SESSION)?.parse();
     let session = session.map_err(|_| Line { text: line.text, at }.problem(SESSION))?;
     line.expect(b',', EXPECTED)?;
+
     let at = line.at;
     let transaction = line.number(true, TRANSACTION)?;
     let number = match transaction {
         ABORTED => None,
         number => Some(number.parse().map_err(|_| Line { text: line.text, at }.problem(TRANSACTION))?),
     };
+
     line.expect(b')', EXPECTED)?;
     line.end("nothing after `)`, and each access on its own line")?;
     Ok((Access { word, key, value }, session, number))

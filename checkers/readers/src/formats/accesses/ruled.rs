@@ -29,25 +29,28 @@ impl Notation for Ruled {
 
     fn read(&self, text: &str, mut state: State, more: bool, batch: &mut Batch) -> Progress<State> {
         let mut open: Option<OpenTransaction> = None;
-        let mut ruled_off = 0;
+        let mut end_of_last_rule = 0;
         let progress = each_line(text, more, |line, at| {
             let rule = line.trim_ascii_start();
-            let is_session = rule.bytes().all(|byte| byte == b'=');
-            if is_session || rule.bytes().all(|byte| byte == b'-') {
+            let ends_session = rule.bytes().all(|byte| byte == b'=');
+            if ends_session || rule.bytes().all(|byte| byte == b'-') {
                 state.transaction += u64::from(end(&mut open, batch));
-                state.session += u32::from(is_session);
-                ruled_off = at + line.len();
+                state.session += u32::from(ends_session);
+                end_of_last_rule = at + line.len();
                 return Ok(());
             }
+
             let access = access(line)?;
             let State { session, transaction } = state;
             let transaction = open.get_or_insert_with(|| OpenTransaction::begin(at, session, Some(transaction), batch));
             transaction.add(&access, None, batch);
             Ok(())
         });
+
+        // An open transaction may continue in the next text, so it is read again from its beginning.
         let Progress { mut consumed, stopped, .. } = progress;
         if more || stopped.is_some() {
-            consumed = open.map_or(ruled_off, |open| open.at);
+            consumed = open.map_or(end_of_last_rule, |open| open.at);
         } else {
             state.transaction += u64::from(end(&mut open, batch));
         }

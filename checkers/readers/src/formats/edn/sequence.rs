@@ -89,15 +89,20 @@ impl Edn<'_> {
         let rest = text[progress.consumed..].trim_start_matches([' ', ',', '\n', '\r', '\t']);
         let at = text.len() - rest.len();
         let before = text[..at].trim_end_matches([' ', '\t']);
+
+        // A broken event, or text behind an event in its line, is no message of a logger.
         let begins_event =
             rest.starts_with("{:") || rest.strip_prefix('#').is_some_and(|tag| tag.starts_with(char::is_alphabetic));
         let is_damaged = begins_event || !before.is_empty() && !before.ends_with('\n');
+        // An event that is only cut off by the end of this piece may still become whole.
         if !matches!(progress.state, State::Unknown | State::Bare) || is_damaged && more && !stop.is_final(text.len()) {
             return Err(stop);
         }
+
         let Some(length) = rest.find('\n').or((!more).then_some(rest.len())) else {
             return Err(Stop { seen: text.len(), ..stop });
         };
+        // A brace that begins no JSON may begin a broken map.
         match is_damaged || rest.starts_with('{') && !rest.starts_with("{\"") {
             true => batch.tally.add_unreadable(stop.problem),
             false => batch.scan(self.scanner, text, at, |mut scan| scan.other_line(at, &rest[..length])),

@@ -47,7 +47,7 @@ impl Evidence<'_, '_> {
             _ => {}
         }
 
-        // The model gets every field that is not needed for the client or the times, such as a `session` beside a `client`.
+        // The model gets all that is no client and no time, such as a `session` beside a `client`.
         let has_both_times =
             [Column::Start, Column::End].iter().all(|one| self.filled(leaves, Role::Of(*one)).is_some());
         let process = self.filled(leaves, Role::Of(Column::Process)).map(|leaf| leaf.node);
