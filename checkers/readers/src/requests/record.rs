@@ -281,7 +281,7 @@ fn count_in(fields: &Fields<'_, Field>, field: Field, max: u64) -> Result<Option
     let Some(found) = fields.get(field) else { return Ok(None) };
     match found.count() {
         None => Err(found.wrong("a whole number")),
-        Some(count) if count > max => Err(found.wrong("at most 1000 attempts for a request")),
+        Some(count) if count > max => Err(found.wrong(&format!("at most {max} attempts for a request"))),
         Some(count) => Ok(Some(count as u32)),
     }
 }

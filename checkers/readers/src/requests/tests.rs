@@ -112,6 +112,8 @@ fn logs_show_retries_in_three_ways() {
     // nginx's `$request` is no identifier.
     assert_eq!(shown([r#""request":"GET /a HTTP/1.1""#; 2]).0, RetriesShown::No);
     assert!(problem(r#"{"start_ms":1,"end_ms":2,"status":504,"retries":4000000}"#).contains("at most 1000 attempts"));
+    let numbered = problem(r#"{"start_ms":1,"end_ms":2,"status":504,"attempt":4000000000}"#);
+    assert!(numbered.contains("at most 2147483648 attempts"), "{numbered}");
 }
 
 #[test]
