@@ -231,9 +231,10 @@ impl<'h> Case<'h> {
     /// 4. strong session serializability with each operation as a transaction, which is equivalent;
     /// 5. the session-based method with the full budget.
     fn sequential(&self, compiled: &Compiled) -> Verdict {
-        let most = self.budget.configurations;
+        let full_budget = self.budget.configurations;
         let budget = |each: u64| self.budget_for_each(each);
         let by_sessions = |budget: &Budget| judge(self.history, compiled, Level::Sequential, budget, self.advice);
+
         let mut verdict = by_sessions(&budget(FEW));
         if matches!(verdict, Verdict::Unknown(_)) {
             if let Some(anomalies) = self.refuted_by_rare_values(compiled) {
@@ -243,6 +244,7 @@ impl<'h> Case<'h> {
                 return Verdict::Valid;
             }
         }
+
         for budget in [budget(MANY), self.budget] {
             if !matches!(verdict, Verdict::Unknown(_)) || Limits::new(&budget).is_late() {
                 return verdict;
@@ -252,11 +254,13 @@ impl<'h> Case<'h> {
             if let Some(decided) = decided.filter(|decided| !matches!(decided, Verdict::Unknown(_))) {
                 return decided;
             }
-            if budget.configurations == most {
+            if budget.configurations == full_budget {
                 break;
             }
         }
-        if budget(FEW).configurations < most {
+
+        // Repeat the first method only if its budget was smaller than the full one.
+        if budget(FEW).configurations < full_budget {
             verdict = by_sessions(&self.budget);
         }
         verdict
@@ -308,14 +312,17 @@ const RARE: u64 = 32;
 /// Configurations that each check may use while an explanation is being reduced.
 const SMALL: u64 = 20_000;
 
+/// Decides a level by its session-based method, and reduces each violation to a small proof.
 fn judge(history: &History, compiled: &Compiled, level: Level, budget: &Budget, advice: Advice) -> Verdict {
     if !DECIDED.contains(&level) {
         let reason = format!("the causal checks do not decide {}", level.name());
         return Verdict::Unknown(Undecided { reason });
     }
+
     let limits = Limits::new(budget);
-    let small = Limits::new(&Budget { configurations: budget.configurations.min(SMALL), threads: Some(1), ..*budget });
-    let first = |sessions: &Sessions, limits: &Limits| {
+    let reduction_limits =
+        Limits::new(&Budget { configurations: budget.configurations.min(SMALL), threads: Some(1), ..*budget });
+    let first_violation = |sessions: &Sessions, limits: &Limits| {
         let mut found = Vec::new();
         let ended = find(level, sessions, limits, &mut found);
         match found.is_empty() {
@@ -323,23 +330,28 @@ fn judge(history: &History, compiled: &Compiled, level: Level, budget: &Budget, 
             false => Ok(Some(found.swap_remove(0))),
         }
     };
+
     let mut anomalies = compiled.direct.clone();
     let reads_from = &compiled.reads_from;
     let ended = if reads_from.choices().is_empty() {
         let execution = &reads_from.execution;
         let mut found = Vec::new();
         let ended = find(level, &execution.sessions, &limits, &mut found);
-        let again = |sessions: &Sessions| first(sessions, &small);
-        let (sessions, keys) = (&execution.sessions, &compiled.keys[..]);
-        let explainer = Explainer { history, keys, sessions, limits: &small, find: &again };
+        let find_again = |sessions: &Sessions| first_violation(sessions, &reduction_limits);
+        let sessions = &execution.sessions;
+        let explainer =
+            Explainer { history, keys: &compiled.keys[..], sessions, limits: &reduction_limits, find: &find_again };
         anomalies.extend(found.into_iter().map(|found| add_evidence(execution, explainer.explain(found))));
         ended
     } else if anomalies.is_empty() {
-        let choice_search = ChoiceSearch { history, compiled, limits: &limits, small: &small, find: &first };
+        let choice_search =
+            ChoiceSearch { history, compiled, limits: &limits, small: &reduction_limits, find: &first_violation };
         choice_search.refuted().map(|anomaly| anomalies.extend(anomaly))
     } else {
         Ok(())
     };
+
+    // An anomaly stands even if the budget ran out afterwards.
     match ended {
         _ if !anomalies.is_empty() => Verdict::Invalid(anomalies),
         Err(over) => Verdict::Unknown(Undecided { reason: over.reason(advice) }),

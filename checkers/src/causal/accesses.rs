@@ -86,6 +86,7 @@ impl Accesses {
         if Workload::guess(history) == Some(Workload::ListAppend) {
             return Accesses::for_lists(history, limits);
         }
+
         let transactions = history.operations().any(|operation| operation.function() == "txn");
         let nested = transactions || history.operations().any(|operation| operation.function() == "cas");
         // Values nested in other values have no id in the history, so they are interned here.
@@ -99,7 +100,8 @@ impl Accesses {
             interner: None,
             transactions,
         };
-        let mut numbers = KeyNumbers { of: Vec::new(), unkeyed: NONE };
+
+        let mut key_numbers = KeyNumbers { of: Vec::new(), unkeyed: NONE };
         let mut progress = limits.start_phase("reading the operations", history.len());
         let mut last = Last::default();
         accesses.starts.push(0);
@@ -107,34 +109,38 @@ impl Accesses {
             if let Err(over) = progress.step() {
                 return Ok(Err(over));
             }
+
+            // Plain reads and writes reuse the value ids of the history.
             if let (None, "read" | "write") = (&interner, operation.function()) {
                 let name = || operation.key().cloned().unwrap_or_default();
-                let key = numbers.number(operation.key_id(), &mut accesses.keys, name);
+                let key = key_numbers.number(operation.key_id(), &mut accesses.keys, name);
                 let writes = operation.function() == "write";
                 let value = if writes { operation.argument_id() } else { operation.result_id() }.0;
                 accesses.all.push(Access { key, value, kind: if writes { Kind::Write } else { Kind::Read } });
                 accesses.starts.push(accesses.all.len() as u32);
                 continue;
             }
-            let all = micro_operations(operation).map_err(|problem| ModelMismatch {
+
+            let micros = micro_operations(operation).map_err(|problem| ModelMismatch {
                 index: operation.index(),
                 function: operation.function().to_owned(),
                 model: "rw-register".to_owned(),
                 problem,
             })?;
             let interner = interner.get_or_insert_default();
-            for (writes, name, value) in all {
+            for (writes, name, value) in micros {
                 let id = name.map(|name| interner.intern(name.clone()));
-                let key = numbers.number(id, &mut accesses.keys, || name.cloned().unwrap_or_default());
+                let key = key_numbers.number(id, &mut accesses.keys, || name.cloned().unwrap_or_default());
                 let value = interner.intern(value.clone()).0;
-                let kind = last.access(operation.id().0, accesses.all.len(), key, value, writes);
-                if let Some(over) = kind.1 {
-                    accesses.all[over].kind = Kind::Momentary;
+                let (kind, overwritten) = last.access(operation.id().0, accesses.all.len(), key, value, writes);
+                if let Some(overwritten) = overwritten {
+                    accesses.all[overwritten].kind = Kind::Momentary;
                 }
-                accesses.all.push(Access { key, value, kind: kind.0 });
+                accesses.all.push(Access { key, value, kind });
             }
             accesses.starts.push(accesses.all.len() as u32);
         }
+
         accesses.values = interner.as_ref().map_or(history.values().len(), Interner::len);
         accesses.nil = ValueId::NIL.0;
         accesses.interner = interner;
@@ -145,8 +151,10 @@ impl Accesses {
     fn for_lists(history: &History, limits: &Limits) -> Result<Result<Accesses, Exhausted>, ModelMismatch> {
         let mut elements = Elements::new(history)?;
         let mut interner = Interner::default();
-        let mut ids: FxHashMap<u32, u32> = FxHashMap::default();
-        let (mut starts, mut all) = (vec![0_u32], Vec::<Access>::new());
+        let mut id_by_key: FxHashMap<u32, u32> = FxHashMap::default();
+        let mut starts = vec![0_u32];
+        let mut all: Vec<Access> = Vec::new();
+
         let mut progress = limits.start_phase("reading the elements of all lists", history.len());
         let mut last = Last::default();
         for operation in history.operations() {
@@ -154,21 +162,24 @@ impl Accesses {
             if let Err(over) = affordable {
                 return Ok(Err(over));
             }
+
             for (writes, key, value) in elements.accesses(operation)? {
                 // A register holds nil or its element, so each element is interned only once.
                 let value = match value {
                     Value::Nil => ValueId::NIL.0,
-                    value => *ids.entry(key).or_insert_with(|| interner.intern(value.clone()).0),
+                    value => *id_by_key.entry(key).or_insert_with(|| interner.intern(value.clone()).0),
                 };
-                let (kind, over) = last.access(operation.id().0, all.len(), key, value, writes);
-                if let Some(over) = over {
-                    all[over].kind = Kind::Momentary;
+                let (kind, overwritten) = last.access(operation.id().0, all.len(), key, value, writes);
+                if let Some(overwritten) = overwritten {
+                    all[overwritten].kind = Kind::Momentary;
                 }
                 all.push(Access { key, value, kind });
             }
             starts.push(all.len() as u32);
         }
-        let (keys, values) = (elements.names(), interner.len());
+
+        let keys = elements.names();
+        let values = interner.len();
         Ok(Ok(Accesses {
             starts,
             all,

@@ -266,18 +266,20 @@ impl ChoiceSearch<'_> {
         let execution = self.compiled.reads_from.with(self.history, chosen, part);
         let judged = execution.sessions.len() + 1;
         let Some(found) = (self.find)(&execution.sessions, limits)? else { return Ok((None, judged)) };
-        let again = |sessions: &Sessions| (self.find)(sessions, self.small);
+
+        let find_again = |sessions: &Sessions| (self.find)(sessions, self.small);
         let explainer = Explainer {
             history: self.history,
             keys: &self.compiled.keys,
             sessions: &execution.sessions,
             limits: self.small,
-            find: &again,
+            find: &find_again,
         };
         let reduction = explainer.reduced(found);
         let rows = reduction.kept.iter().map(|&node| execution.sessions.operation[node as usize].0).collect();
         let only = if let Part::Only(only) = part { Some(only) } else { None };
         let conflict = self.conflict(rows, chosen, only, &execution);
+
         if refutations.len() < MAX_LISTED {
             let mut anomaly = explainer.describe(reduction);
             anomaly.proof = conflict.rows.iter().map(|&row| OperationId(row)).collect();
@@ -290,19 +292,22 @@ impl ChoiceSearch<'_> {
     /// operation of unknown outcome happened.
     fn conflict(&self, rows: Vec<u32>, chosen: &[u32], only: Option<&[u32]>, execution: &Execution) -> Conflict {
         let reads_from = &self.compiled.reads_from;
-        let kept = rows.clone();
+        let given_rows = rows.clone();
         let mut conflict = Conflict { decisions: Vec::new(), rows };
-        for &row in &kept {
+
+        for &row in &given_rows {
             for read in reads_from.reads_of(row) {
                 let Some(choice) = reads_from.choice_of(read) else { continue };
                 let by = chosen[choice];
                 let is_inside = |row: &u32| *row == NONE || only.is_none_or(|only| only.binary_search(row).is_ok());
+                // `Part::Only` ignores a read that may have seen a row outside it.
                 let is_judged = only.is_none() || reads_from.candidates(choice).all(|row| is_inside(&row));
-                if is_judged && (by == NONE || kept.contains(&by)) {
+                if is_judged && (by == NONE || given_rows.contains(&by)) {
                     conflict.decisions.push((choice, by));
                 }
             }
         }
+
         execution.add_evidence(&mut conflict.rows);
         for row in &conflict.rows {
             let read = execution.evidence.get(row).and_then(|&(read, _)| reads_from.choice_of(read));
@@ -315,18 +320,21 @@ impl ChoiceSearch<'_> {
         self.history.operation(OperationId(row)).index()
     }
 
+    /// Combines the refutations into one anomaly: the reads with several possible writers, and why each choice fails.
     fn anomaly(&self, rows: &[u32], refutations: &[Refutation], unreduced: bool) -> Anomaly {
         let choices = self.compiled.reads_from.choices();
-        let mut of: Vec<usize> =
+        let mut involved: Vec<usize> =
             refutations.iter().flat_map(|refutation| refutation.decisions.iter().map(|&(choice, _)| choice)).collect();
-        of.sort_unstable();
-        of.dedup();
+        involved.sort_unstable();
+        involved.dedup();
+
         let names: Vec<&str> = refutations.iter().map(|refutation| refutation.anomaly.name).collect();
         let name = match refutations.first() {
             Some(first) if names.iter().all(|name| *name == first.anomaly.name) => first.anomaly.name,
             _ => "no-writer-fits",
         };
-        let asked: Vec<String> = of
+
+        let alternatives: Vec<String> = involved
             .iter()
             .take(MAX_LISTED)
             .map(|&choice| {
@@ -335,7 +343,8 @@ impl ChoiceSearch<'_> {
                 format!("operation {} may have read {}", self.index(choices[choice].row), by.join(" or "))
             })
             .collect();
-        let sentence = format!("no choice of writes explains all reads: {}", asked.join("; "));
+        let sentence = format!("no choice of writes explains all reads: {}", alternatives.join("; "));
+
         let why = refutations.iter().map(|refutation| {
             let decisions = refutation.decisions.iter().map(|&(choice, by)| {
                 format!("operation {} read {}", self.index(choices[choice].row), self.written_by(by))
@@ -346,6 +355,7 @@ impl ChoiceSearch<'_> {
                 false => format!("if {}: {}", decisions.join(", and "), refutation.anomaly.sentence),
             }
         });
+
         let proof = rows.iter().map(|&row| OperationId(row)).collect();
         let why = why.collect();
         Anomaly { name, proof, unreduced, sentence, why, ..Anomaly::default() }

@@ -68,25 +68,29 @@ pub(super) fn walk(
 ) -> Result<(), Stopped> {
     let mut clocks = Clocks::new(sessions);
     let mut readers = sessions.readers();
-    let mut own: Vec<Vec<Node>> = vec![Vec::new(); sessions.count()];
-    let first = &sessions.starts[..sessions.count()];
-    let mut alive = 0_u64;
+    let mut session_clocks: Vec<Vec<Node>> = vec![Vec::new(); sessions.count()];
+    let empty_past = &sessions.starts[..sessions.count()];
+    let mut open_sessions = 0_u64;
     let mut progress = limits.start_phase("computing causal order", sessions.len());
+
     Relation::causal(sessions).walk(sessions.by_invocation.iter().copied(), |node| {
         progress.step()?;
+
         let session = sessions.session(node);
-        let mut clock = std::mem::take(&mut own[session]);
+        let mut clock = std::mem::take(&mut session_clocks[session]);
         if node == sessions.starts[session] {
-            alive += 1;
-            progress
-                .check_bytes((alive * clocks.width as u64 + clocks.rows.len() as u64) * size_of::<Node>() as u64)?;
-            clock.extend_from_slice(first);
+            open_sessions += 1;
+            progress.check_bytes(
+                (open_sessions * clocks.width as u64 + clocks.rows.len() as u64) * size_of::<Node>() as u64,
+            )?;
+            clock.extend_from_slice(empty_past);
             let fork = sessions.forks[session];
             if fork != NONE {
                 join(&mut clock, clocks.of(fork));
-                used(&mut readers, &mut clocks, fork);
+                finish_read(&mut readers, &mut clocks, fork);
             }
         }
+
         let reads = sessions.reads(node);
         for read in reads.iter().filter(|read| read.source != NONE) {
             // If the source is already in the past, so is its own past.
@@ -95,25 +99,29 @@ pub(super) fn walk(
             }
         }
         visit(node, &clock, &clocks)?;
+
         for read in reads.iter().filter(|read| read.source != NONE) {
-            used(&mut readers, &mut clocks, read.source);
+            finish_read(&mut readers, &mut clocks, read.source);
         }
+
         clock[session] = node + 1;
         if readers[node as usize] > 0 {
             clocks.keep(node, &clock);
-            progress
-                .check_bytes((alive * clocks.width as u64 + clocks.rows.len() as u64) * size_of::<Node>() as u64)?;
+            progress.check_bytes(
+                (open_sessions * clocks.width as u64 + clocks.rows.len() as u64) * size_of::<Node>() as u64,
+            )?;
         }
         if node + 1 < sessions.starts[session + 1] {
-            own[session] = clock;
+            session_clocks[session] = clock;
         } else {
-            alive -= 1;
+            open_sessions -= 1;
         }
         Ok(())
     })
 }
 
-fn used(readers: &mut [u32], clocks: &mut Clocks, node: Node) {
+/// Counts one read of `node`, and drops its clock after the last one.
+fn finish_read(readers: &mut [u32], clocks: &mut Clocks, node: Node) {
     readers[node as usize] -= 1;
     if readers[node as usize] == 0 {
         clocks.release(node);

@@ -46,11 +46,14 @@ pub(super) fn check(
             return Ok(());
         }
     };
+
     let causal = Relation::causal(sessions);
-    let initial = initial
+    let initial_reads = initial
         .iter()
         .map(|&at| violation::initial_read(sessions, "WriteCOInitRead", &causal, &Inferences::default(), at));
-    found.extend(initial.min_by_key(|found| found.nodes().len()));
+    found.extend(initial_reads.min_by_key(|found| found.nodes().len()));
+
+    // Each remaining pattern is a cycle of causal order and conflicts.
     let edges = Edges::into_nodes(sessions.len(), &pairs);
     let mut progress = limits.start_phase("searching for a cycle of causal order and conflicts", sessions.len());
     let cycle = match causal.with(&edges).walk(sessions.by_invocation.iter().copied(), |_| progress.step()) {
@@ -58,16 +61,17 @@ pub(super) fn check(
         Err(Stopped::Cycle(cycle)) => cycle,
         Err(Stopped::Exhausted(over)) => return Err(over),
     };
-    let more = overwritten(sessions, &pairs, limits).and_then(|more| match more {
+
+    let violation = overwritten(sessions, &pairs, limits).and_then(|violation| match violation {
         // A read of the initial value already violates both levels.
         None if !found.is_empty() => Ok(None),
         None if convergence => Ok(Some(cyclic_cf(sessions, &edges, &cycle, limits)?)),
         // Under CC, only the reads of one transaction need a common order.
         None => one_transaction::check(sessions, &edges, limits),
-        more => Ok(more),
+        violation => Ok(violation),
     });
-    match more {
-        Ok(more) => found.extend(more),
+    match violation {
+        Ok(violation) => found.extend(violation),
         Err(stopped) => found.push(cyclic_co(sessions, stopped, limits)?),
     }
     Ok(())
@@ -179,18 +183,19 @@ pub(super) fn broken_reads(sessions: &Sessions, limits: &Limits) -> Result<Vec<(
     let edges = Edges::into_nodes(sessions.len(), &conflicts.pairs);
     let mut progress = limits.start_phase("searching for a cycle of causal order and conflicts", sessions.len());
     let relation = Relation::causal(sessions).with(&edges);
-    let ordered = match relation.walk(sessions.by_invocation.iter().copied(), |_| progress.step()) {
+    let is_acyclic = match relation.walk(sessions.by_invocation.iter().copied(), |_| progress.step()) {
         Err(Stopped::Exhausted(over)) => return Err(over.into()),
-        ordered => ordered.is_ok(),
+        walked => walked.is_ok(),
     };
-    if conflicts.initial.is_empty() && ordered {
+    if conflicts.initial.is_empty() && is_acyclic {
         return Ok(Vec::new());
     }
-    let over = overwriting(sessions, &conflicts.pairs, limits)?;
+
+    let overwriting_pairs = overwriting(sessions, &conflicts.pairs, limits)?;
     let mut broken = Vec::new();
     for_each_conflict(sessions, limits, |writer, source, reader, key| {
-        let broke = source == NONE || over.contains(&(writer, source));
-        if broke && broken.last() != Some(&(reader, key, source)) {
+        let is_broken = source == NONE || overwriting_pairs.contains(&(writer, source));
+        if is_broken && broken.last() != Some(&(reader, key, source)) {
             broken.push((reader, key, source));
         }
         Ok(())
@@ -202,18 +207,24 @@ pub(super) fn broken_reads(sessions: &Sessions, limits: &Limits) -> Result<Vec<(
 fn cyclic_cf(sessions: &Sessions, edges: &Edges, cycle: &[Node], limits: &Limits) -> Result<Violation, Stopped> {
     let relation = Relation::causal(sessions).with(edges);
     let path = violation::shortened(&relation, cycle, limits);
-    let mut why: FxHashMap<(Node, Node), Conflict> = FxHashMap::default();
+
+    // The edges do not record which read caused them, so a second pass finds one for each step.
+    let mut conflict_by_edge: FxHashMap<(Node, Node), Conflict> = FxHashMap::default();
     let wanted: FxHashSet<(Node, Node)> = path.iter().map(|&(from, to, _)| (from, to)).collect();
     for_each_conflict(sessions, limits, |from, to, reader, key| {
         if wanted.contains(&(from, to)) {
-            why.entry((from, to)).or_insert(Conflict { from, to, key, reader });
+            conflict_by_edge.entry((from, to)).or_insert(Conflict { from, to, key, reader });
         }
         Ok(())
     })?;
-    let mut conflicts: Vec<Conflict> = why.into_values().collect();
+
+    let mut conflicts: Vec<Conflict> = conflict_by_edge.into_values().collect();
     conflicts.sort_unstable_by_key(|conflict| (conflict.from, conflict.to));
     let inferences: Vec<Inference> = conflicts.iter().map(|conflict| conflict.inference()).collect();
-    let support = conflicts.iter().filter_map(|why| violation::causal_path(sessions, why.from, why.reader)).flatten();
+    let support = conflicts
+        .iter()
+        .filter_map(|conflict| violation::causal_path(sessions, conflict.from, conflict.reader))
+        .flatten();
     Ok(Violation {
         name: "CyclicCF",
         support: support.collect(),

@@ -197,19 +197,22 @@ impl ReadsFrom {
 fn sessions(history: &History, accesses: &Accesses, reads: &mut Reads, only: Option<&[bool]>) -> Execution {
     let Effects { took_effect, evidence } = Effects::new(history, reads, only);
     let (rows, forks) = rows_by_session(history, &took_effect);
+
     let mut node_of = vec![NONE; history.len()];
-    let mut firsts: Vec<Node> = vec![0];
-    let mut next = 0;
+    let mut session_starts: Vec<Node> = vec![0];
+    let mut next_node = 0;
     for session in &rows {
         for &row in session {
-            node_of[row as usize] = next;
-            next += 1;
+            node_of[row as usize] = next_node;
+            next_node += 1;
         }
-        firsts.push(next);
+        session_starts.push(next_node);
     }
+
     let node = |row: u32| if row == NONE { NONE } else { node_of[row as usize] };
     reads.all.iter_mut().for_each(|read| read.source = node(read.source));
     let forks = forks.into_iter().map(node).collect();
+
     let (written, write_starts) = written_keys(history, accesses);
     let specs = rows.iter().flatten().map(|&row| NodeSpec {
         operation: OperationId(row),
@@ -218,7 +221,7 @@ fn sessions(history: &History, accesses: &Accesses, reads: &mut Reads, only: Opt
         reads: &reads.all[of_row(&reads.starts, row)],
         writes: &written[of_row(&write_starts, row)],
     });
-    let sessions = Sessions::build(specs, firsts, forks, (0..accesses.keys.len() as u32).collect());
+    let sessions = Sessions::build(specs, session_starts, forks, (0..accesses.keys.len() as u32).collect());
     Execution { sessions, evidence }
 }
 
@@ -269,22 +272,25 @@ impl Effects {
 
 /// Returns the rows of each session, and the row after which it was forked from another session.
 fn rows_by_session(history: &History, took_effect: &[bool]) -> (Vec<Vec<u32>>, Vec<u32>) {
-    let mut last_known: FxHashMap<u32, u32> = FxHashMap::default();
+    let mut last_row_of: FxHashMap<u32, u32> = FxHashMap::default();
+    for operation in history.operations().filter(|operation| took_effect[operation.id().row()]) {
+        last_row_of.insert(operation.process(), operation.id().0);
+    }
+
     let mut rows: Vec<Vec<u32>> = Vec::new();
     let mut forks: Vec<u32> = Vec::new();
     let mut session_of: FxHashMap<u32, usize> = FxHashMap::default();
     for operation in history.operations().filter(|operation| took_effect[operation.id().row()]) {
-        last_known.insert(operation.process(), operation.id().0);
-    }
-    for operation in history.operations().filter(|operation| took_effect[operation.id().row()]) {
         let row = operation.id().0;
-        let goes_on = last_known.get(&operation.process()).is_some_and(|&last| last > row);
-        if operation.outcome() == Outcome::Info && goes_on {
+        let process_continues = last_row_of.get(&operation.process()).is_some_and(|&last| last > row);
+        // An operation of unknown outcome may take effect after the next ones of its process, so it forks off.
+        if operation.outcome() == Outcome::Info && process_continues {
             let before = session_of.get(&operation.process()).and_then(|&session| rows[session].last());
             forks.push(before.copied().unwrap_or(NONE));
             rows.push(vec![row]);
             continue;
         }
+
         let session = *session_of.entry(operation.process()).or_insert_with(|| {
             rows.push(Vec::new());
             forks.push(NONE);

@@ -142,26 +142,31 @@ impl<'a> Description<'a> {
 
     /// The sentence for a violated session guarantee. `None` for other anomalies.
     fn broken_guarantee(&self, reader: Node, writer: Node, key: u32) -> Option<String> {
-        let (read, write) = (self.operation(reader), self.operation(writer));
-        let (new, other) = (self.written(writer, key), write.client());
+        let read = self.operation(reader);
+        let new = self.written(writer, key);
+        let writing_client = self.operation(writer).client();
         let list = self.key(key).and_then(element_of).map(|(list, _)| list);
-        let (did, verb) = match list {
+        let (observation, verb) = match list {
             Some(list) => (format!("did not see {new} in key {list}"), "appended"),
             None => (format!("read {} from {}", self.read(reader, key).1, self.place(key)), "written"),
         };
+
+        let reads_same_key = |step: &Step| matches!(step.why, StepReason::Reads { key: seen } if seen == key);
         let although = match self.found.name {
             "read-your-writes" => format!("it had {verb} {new} itself"),
-            "monotonic-reads" => format!("it had already seen the operation in which client {other} had {verb} {new}"),
-            "monotonic-writes" => format!("it had seen a write that client {other} made after it had {verb} {new}"),
+            "monotonic-reads" if self.found.cycle.first().is_some_and(reads_same_key) => {
+                format!("it had already read {new}")
+            }
+            "monotonic-reads" => {
+                format!("it had already seen the operation in which client {writing_client} had {verb} {new}")
+            }
+            "monotonic-writes" => {
+                format!("it had seen a write that client {writing_client} made after it had {verb} {new}")
+            }
             "writes-follow-reads" => format!("it had seen a write of a client that had read {new}"),
             _ => return None,
         };
-        let has_read = |step: &Step| matches!(step.why, StepReason::Reads { key: seen } if seen == key);
-        let although = match self.found.name {
-            "monotonic-reads" if self.found.cycle.first().is_some_and(has_read) => format!("it had already read {new}"),
-            _ => although,
-        };
-        Some(format!("client {} {did} {}, although {although}", read.client(), read.ended()))
+        Some(format!("client {} {observation} {}, although {although}", read.client(), read.ended()))
     }
 
     fn operation(&self, node: Node) -> Operation<'a> {

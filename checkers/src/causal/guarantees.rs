@@ -71,16 +71,19 @@ pub(super) fn check(
     if guarantee == Guarantee::WritesFollowReads {
         return writes_follow_reads::check(sessions, limits);
     }
+
     let mut progress = limits.start_phase("collecting the reads of each session", sessions.len());
     let mut view = View::new(sessions, guarantee);
-    let mut all: Vec<(Node, Node)> = Vec::new();
+    let mut all_pairs: Vec<(Node, Node)> = Vec::new();
     for session in 0..sessions.count() {
         if let Some(found) = view.collect_constraints(session, &mut progress)? {
             return Ok(Some(found));
         }
-        all.extend(view.known.iter().map(|known| (known.writer, known.source)));
+        all_pairs.extend(view.known.iter().map(|known| (known.writer, known.source)));
     }
-    let edges = Edges::into_nodes(sessions.len(), &all);
+
+    // If the orders of all processes have no cycle together, none has one alone.
+    let edges = Edges::into_nodes(sessions.len(), &all_pairs);
     let mut progress = limits.start_phase("searching for a cycle in the orders of all sessions", sessions.len());
     let together = Relation::causal(sessions).with(&edges);
     match together.walk(sessions.by_invocation.iter().copied(), |_| progress.step()) {
@@ -88,6 +91,7 @@ pub(super) fn check(
         Err(Stopped::Exhausted(over)) => return Err(over),
         Err(Stopped::Cycle(_)) => {}
     }
+
     let mut progress = limits.start_phase("ordering the writes as each session saw them", sessions.len());
     for session in 0..sessions.count() {
         if view.collect_constraints(session, &mut progress)?.is_some() {
@@ -273,18 +277,20 @@ impl<'a> View<'a> {
             Step { from, to, why: StepReason::Reads { key: read.map_or(known.key, |read| read.key) } }
         };
         let process = |from: Node, to: Node| Step { from, to, why: StepReason::Process };
+
         let Constraint { writer, reader, via: [first, second], .. } = known;
-        let mut way = Vec::new();
+        let mut path = Vec::new();
         match self.guarantee {
-            Guarantee::ReadYourWrites => way.push(process(writer, reader)),
-            Guarantee::MonotonicReads => way.push(read_by(writer, first)),
-            _ => way.extend([process(writer, first), read_by(first, second)]),
+            Guarantee::ReadYourWrites => path.push(process(writer, reader)),
+            Guarantee::MonotonicReads => path.push(read_by(writer, first)),
+            _ => path.extend([process(writer, first), read_by(first, second)]),
         }
+
         // A transaction may read a key twice.
-        if way.last().is_some_and(|last| last.to != reader) {
-            way.push(process(second, reader));
+        if path.last().is_some_and(|last| last.to != reader) {
+            path.push(process(second, reader));
         }
-        way
+        path
     }
 
     /// Builds the violation of a read that misses a write which it must know.
@@ -297,13 +303,15 @@ impl<'a> View<'a> {
 
     /// Builds the violation of a process whose required order has a cycle.
     fn cyclic(&self, path: &[(Node, Node, EdgeKind)]) -> Violation {
-        let why: FxHashMap<(Node, Node), Constraint> =
+        // Reversed, so that the first constraint of each edge remains.
+        let constraint_by_edge: FxHashMap<(Node, Node), Constraint> =
             self.known.iter().rev().map(|known| ((known.writer, known.source), *known)).collect();
         let inferred: Vec<Constraint> = path
             .iter()
             .filter(|(.., reason)| *reason == EdgeKind::Inferred)
-            .map(|(from, to, _)| why[&(*from, *to)])
+            .map(|(from, to, _)| constraint_by_edge[&(*from, *to)])
             .collect();
+
         let inferences: Vec<Inference> = inferred
             .iter()
             .map(|known| Inference {
@@ -318,10 +326,11 @@ impl<'a> View<'a> {
             cycle.retain(|step| !matches!(step.why, StepReason::Conflict { .. }));
             return self.missed(only, cycle);
         }
+
         let support = inferred.iter().flat_map(|known| {
-            let mut way = self.path_to_read(*known);
-            way.push(Step { from: known.source, to: known.reader, why: StepReason::Reads { key: known.key } });
-            way
+            let mut steps = self.path_to_read(*known);
+            steps.push(Step { from: known.source, to: known.reader, why: StepReason::Reads { key: known.key } });
+            steps
         });
         Violation { name: self.guarantee.name(), cycle, support: support.collect(), beside: Vec::new() }
     }

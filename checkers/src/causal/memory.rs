@@ -119,6 +119,7 @@ impl View<'_> {
         // Start of each sweep's inferences, which follow from those of earlier sweeps.
         let mut sweeps = vec![0];
         let mut pasts = Pasts { width: sessions.count(), slot: vec![NONE; sessions.len()], rows: Vec::new() };
+
         loop {
             let pairs: Vec<(Node, Node)> = inferences.iter().map(|inference| (inference.from, inference.to)).collect();
             let edges = Edges::into_nodes(sessions.len(), &pairs);
@@ -131,19 +132,22 @@ impl View<'_> {
                     return Ok(Some(self.found("CyclicHB", &path, &inferences, &sweeps, None, limits)));
                 }
             }
-            let begun = inferences.len();
-            if let Some(over) = self.infer(&pasts, &mut inferences, limits)? {
-                let path = relation.path(over.to, over.from).expect("it is in the past of the read");
-                return Ok(Some(self.found("WriteHBInitRead", &path, &inferences, &sweeps, Some(over), limits)));
+
+            let sweep_start = inferences.len();
+            if let Some(missed) = self.infer(&pasts, &mut inferences, limits)? {
+                let path = relation.path(missed.to, missed.from).expect("it is in the past of the read");
+                return Ok(Some(self.found("WriteHBInitRead", &path, &inferences, &sweeps, Some(missed), limits)));
             }
-            if inferences.len() == begun {
+            if inferences.len() == sweep_start {
                 return Ok(None);
             }
+
+            // Several reads may imply the same edge; the first one is kept.
             let mut seen = rustc_hash::FxHashSet::default();
-            let mut fresh = inferences.split_off(begun);
+            let mut fresh = inferences.split_off(sweep_start);
             fresh.retain(|inference| seen.insert((inference.from, inference.to)));
             inferences.extend(fresh);
-            sweeps.push(begun);
+            sweeps.push(sweep_start);
         }
     }
 

@@ -28,6 +28,7 @@ const BATCH: usize = 4 << 20;
 /// Finds a transaction whose reads no order explains. `edges` holds all conflicts.
 pub(super) fn check(sessions: &Sessions, edges: &Edges, limits: &Limits) -> Result<Option<Violation>, Stopped> {
     let components = Relation::causal(sessions).with(edges).components();
+    // Only a reader with several reads matters, and only a conflict within a component can be on a cycle.
     let mut conflicts: Vec<Conflict> = Vec::new();
     for_each_conflict(sessions, limits, |from, to, reader, key| {
         if to != NONE
@@ -39,32 +40,37 @@ pub(super) fn check(sessions: &Sessions, edges: &Edges, limits: &Limits) -> Resu
         }
         Ok(())
     })?;
+
     let mut progress = limits.start_phase("checking transactions one by one", conflicts.len());
     progress.check_bytes((conflicts.len() * size_of::<Conflict>()) as u64)?;
-    let mut asked: Vec<&[Conflict]> = Vec::new();
+    let mut batch: Vec<&[Conflict]> = Vec::new();
     let mut queries = 0;
-    for own in conflicts.chunk_by(|one, other| one.reader == other.reader) {
-        own.iter().try_for_each(|_| progress.step())?;
-        if own.iter().all(|conflict| conflict.to == own[0].to) {
+    for of_reader in conflicts.chunk_by(|one, other| one.reader == other.reader) {
+        of_reader.iter().try_for_each(|_| progress.step())?;
+        // A cycle enters each write once, so conflicts that all lead to one write form no new cycle.
+        if of_reader.iter().all(|conflict| conflict.to == of_reader[0].to) {
             continue;
         }
-        if own.len().saturating_mul(own.len()) > sessions.len() {
-            if let Some(found) = find_cycle(sessions, own, limits)? {
+
+        // A walk of its own is cheaper than a query for each pair of conflicts.
+        if of_reader.len().saturating_mul(of_reader.len()) > sessions.len() {
+            if let Some(found) = find_cycle(sessions, of_reader, limits)? {
                 return Ok(Some(found));
             }
             continue;
         }
-        asked.push(own);
-        queries += own.len() * own.len();
+
+        batch.push(of_reader);
+        queries += of_reader.len() * of_reader.len();
         if queries >= BATCH {
-            if let Some(found) = answer(sessions, &asked, limits)? {
+            if let Some(found) = answer(sessions, &batch, limits)? {
                 return Ok(Some(found));
             }
-            asked.clear();
+            batch.clear();
             queries = 0;
         }
     }
-    answer(sessions, &asked, limits)
+    answer(sessions, &batch, limits)
 }
 
 /// Checks several transactions in one walk.
@@ -74,9 +80,9 @@ fn answer(sessions: &Sessions, asked: &[&[Conflict]], limits: &Limits) -> Result
     let mut queries: Vec<(Node, Node, u32)> = Vec::new();
     let mut answers = 0;
     for own in asked {
-        for from in *own {
-            for to in *own {
-                queries.push((from.from, to.to, answers));
+        for later in *own {
+            for earlier in *own {
+                queries.push((later.from, earlier.to, answers));
                 answers += 1;
             }
         }
@@ -84,6 +90,7 @@ fn answer(sessions: &Sessions, asked: &[&[Conflict]], limits: &Limits) -> Result
     if queries.is_empty() {
         return Ok(None);
     }
+
     queries.sort_unstable();
     let mut leads = vec![false; answers as usize];
     let mut is_asked = vec![false; sessions.len()];
@@ -97,6 +104,8 @@ fn answer(sessions: &Sessions, asked: &[&[Conflict]], limits: &Limits) -> Result
         }
         Ok(())
     })?;
+
+    // The answers of each transaction form a square matrix over its conflicts.
     let mut begin = 0;
     for own in asked {
         let count = own.len();
@@ -134,13 +143,14 @@ fn find_cycle(sessions: &Sessions, own: &[Conflict], limits: &Limits) -> Result<
         Err(Stopped::Cycle(cycle)) => cycle,
         Err(over) => return Err(over),
     };
+
     let path = violation::shortened(&relation, &cycle, limits);
     let inferences: Vec<Inference> = own.iter().map(|conflict| conflict.inference()).collect();
     let cycle = violation::steps(sessions, &path, &Inferences::new(&inferences));
-    let before = |step: &Step| match step.why {
+    let path_to_reader = |step: &Step| match step.why {
         StepReason::Conflict { reader, .. } => violation::causal_path(sessions, step.from, reader),
         _ => None,
     };
-    let support = cycle.iter().filter_map(before).flatten().collect();
+    let support = cycle.iter().filter_map(path_to_reader).flatten().collect();
     Ok(Some(Violation { name: "CyclicCF", cycle, support, beside: Vec::new() }))
 }

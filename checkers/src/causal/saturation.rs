@@ -190,7 +190,9 @@ impl<'a> Saturation<'a> {
     }
 
     fn visit(&mut self, node: Node, relation: &Relation<'_>) {
-        let (sessions, width) = (self.sessions, self.width);
+        let sessions = self.sessions;
+        let width = self.width;
+
         // The past known from earlier sweeps is still valid; in the first sweep it is empty.
         let mut past = std::mem::take(&mut self.scratch);
         past.clear();
@@ -199,20 +201,25 @@ impl<'a> Saturation<'a> {
         for (before, _) in relation.edges_into(node) {
             join(&mut past, self.past(before));
         }
-        let home = sessions.session(node);
-        past[home] = past[home].max(node + 1);
+        let own_session = sessions.session(node);
+        past[own_session] = past[own_session].max(node + 1);
+
+        // Without new information, the rules infer nothing new.
         if past == self.past(node) && !self.grown[node as usize] {
             self.scratch = past;
             return;
         }
         self.grown[node as usize] = false;
+
         for &key in sessions.writes(node) {
             self.after_what_read_older(node, key, &mut past);
         }
         self.pasts[node as usize * width..][..width].copy_from_slice(&past);
+
+        // The first rule: a write in the past of a read comes before the write that was read.
         for read in sessions.reads(node).iter().filter(|read| read.source != NONE) {
             for (session, writers) in sessions.writers(read.key) {
-                let end = if session == home { node } else { past[session] };
+                let end = if session == own_session { node } else { past[session] };
                 let Some(writer) = newest(writers, self.past(read.source)[session], end) else { continue };
                 self.infer(writer, read.source, StepReason::Conflict { key: read.key, reader: node });
             }

@@ -164,6 +164,9 @@ struct Blocked {
 impl<'a> Schedule<'a> {
     fn new(sessions: &'a Sessions, saturated: &'a Saturated, due: &'a [EventPosition]) -> Schedule<'a> {
         let relation = Relation::causal(sessions).with(&saturated.edges);
+
+        // A counting sort of the edges by their origin. The counts are shifted by two places, so that placing the
+        // successors turns each entry into a start.
         let mut after_starts = vec![0_u32; sessions.len() + 2];
         let mut waits_for = vec![0_u32; sessions.len()];
         for node in 0..sessions.len() as Node {
@@ -175,6 +178,7 @@ impl<'a> Schedule<'a> {
         for at in 2..after_starts.len() {
             after_starts[at] += after_starts[at - 1];
         }
+
         let mut after = vec![0; after_starts[sessions.len() + 1] as usize];
         for node in 0..sessions.len() as Node {
             for (before, _) in relation.edges_into(node) {
@@ -184,6 +188,7 @@ impl<'a> Schedule<'a> {
             }
         }
         after_starts.pop();
+
         let (reads_of, left) = sessions.readers_of_writes();
         Schedule {
             sessions,
@@ -229,6 +234,7 @@ impl<'a> Schedule<'a> {
 
     fn run(&mut self, node: Node) {
         let sessions = self.sessions;
+        // Unblock the writes of a key once their own reads may be the only ones left.
         for read in sessions.reads(node) {
             let left = &mut self.left[read.key as usize];
             *left = left.saturating_sub(1);
@@ -237,12 +243,14 @@ impl<'a> Schedule<'a> {
                 blocked.nodes.into_iter().for_each(|node| self.ready(node));
             }
         }
+
         for &key in sessions.writes(node) {
             self.holds[key as usize] = node;
             self.left[key as usize] = self.reads_of[sessions.write_slot(node, key)];
         }
         self.next[sessions.session(node)] = node + 1;
         self.order.push(node);
+
         for at in self.after_starts[node as usize]..self.after_starts[node as usize + 1] {
             let after = self.after[at as usize];
             self.waits_for[after as usize] -= 1;

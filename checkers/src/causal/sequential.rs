@@ -56,12 +56,14 @@ pub(super) fn check(sessions: &Sessions, limits: &Limits, found: &mut Vec<Violat
 
 /// Returns true if an order exists.
 fn search(sessions: &Sessions, saturated: &Saturated, limits: &Limits) -> Result<bool, Exhausted> {
-    let frontier = (sessions.count() * size_of::<Node>() + 48) as u64;
+    let frontier_bytes = (sessions.count() * size_of::<Node>() + 48) as u64;
     let mut progress = limits.start_phase("searching for an order", sessions.len());
     let mut search = Search::new(sessions, saturated);
     let mut visited: FxHashSet<Box<[Node]>> = FxHashSet::default();
+    // For each open choice: the depth to undo to, and the sessions that are left to try.
     let mut choices: Vec<(usize, Vec<usize>)> = Vec::new();
     let mut deepest = 0;
+
     loop {
         search.observe();
         deepest = deepest.max(search.done.len());
@@ -70,16 +72,19 @@ fn search(sessions: &Sessions, saturated: &Saturated, limits: &Limits) -> Result
         if search.done.len() == sessions.len() {
             return Ok(true);
         }
-        let fresh = visited.insert(search.next.clone().into_boxed_slice());
+
+        let is_new = visited.insert(search.next.clone().into_boxed_slice());
         progress.check_configurations(visited.len() as u64)?;
-        progress.check_bytes(visited.len() as u64 * frontier)?;
+        progress.check_bytes(visited.len() as u64 * frontier_bytes)?;
         let mut ready: Vec<usize> = Vec::new();
-        if fresh {
+        if is_new {
             ready.extend((0..sessions.count()).filter(|&session| search.is_ready(session)));
             // Sorted in reverse, because `pop` takes the last one: the session with the earliest due time.
             ready.sort_unstable_by_key(|&session| std::cmp::Reverse(saturated.due[search.next[session] as usize]));
         }
         choices.push((search.done.len(), ready));
+
+        // Take the next untried session of the deepest choice that has one.
         loop {
             let Some((depth, ready)) = choices.last_mut() else { return Ok(false) };
             search.undo_to(*depth);

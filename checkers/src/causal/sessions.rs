@@ -106,7 +106,9 @@ impl Sessions {
         built
     }
 
+    /// Fills `writers`, `groups` and `group_starts`.
     fn index_writers(&mut self, keys: usize) {
+        // A counting sort of the writes by key. Nodes ascend, so the writers of one session end up adjacent.
         let mut ends = vec![0_u32; keys + 1];
         for &key in &self.writes {
             ends[key as usize + 1] += 1;
@@ -123,17 +125,20 @@ impl Sessions {
                 *end += 1;
             }
         }
+
         for bounds in starts.windows(2) {
             self.group_starts.push(self.groups.len() as u32);
-            let mut last = NONE;
+            let mut last_session = NONE;
             for at in bounds[0]..bounds[1] {
                 let session = self.session_of[self.writers[at as usize] as usize];
-                if session != last {
+                if session != last_session {
                     self.groups.push(Group { session, start: at });
-                    last = session;
+                    last_session = session;
                 }
             }
         }
+
+        // A final group marks the end of the last real one.
         self.group_starts.push(self.groups.len() as u32);
         self.groups.push(Group { session: NONE, start: self.writers.len() as u32 });
     }
@@ -270,32 +275,37 @@ impl Sessions {
     pub(crate) fn restricted_to(&self, kept: &[Node]) -> Sessions {
         assert!(kept.is_sorted(), "the kept nodes are ascending");
 
-        let new_of: FxHashMap<Node, Node> = kept.iter().zip(0..).map(|(&old, new)| (old, new)).collect();
-        let mut keys: FxHashMap<u32, u32> = FxHashMap::default();
-        let mut dense = |key: u32| {
-            let next = keys.len() as u32;
-            *keys.entry(key).or_insert(next)
+        let new_node_of: FxHashMap<Node, Node> = kept.iter().zip(0..).map(|(&old, new)| (old, new)).collect();
+        let mut new_key_of: FxHashMap<u32, u32> = FxHashMap::default();
+        let mut renumber_key = |key: u32| {
+            let next = new_key_of.len() as u32;
+            *new_key_of.entry(key).or_insert(next)
         };
+
         let mut rows: Vec<(Vec<Read>, Vec<u32>)> = Vec::new();
-        let (mut starts, mut forks, mut last) = (Vec::new(), Vec::new(), NONE);
+        let mut starts = Vec::new();
+        let mut forks = Vec::new();
+        let mut last_session = NONE;
         for (&old, new) in kept.iter().zip(0..) {
             let session = self.session_of[old as usize];
-            if session != last {
+            if session != last_session {
                 starts.push(new);
                 forks.push(self.nearest(self.forks[session as usize], kept));
-                last = session;
+                last_session = session;
             }
+
             let source = |read: &Read| match read.source {
                 NONE => Some(NONE),
-                source => new_of.get(&source).copied(),
+                source => new_node_of.get(&source).copied(),
             };
             let reads = self.reads(old).iter().filter_map(|read| Some((read.key, source(read)?)));
-            let reads = reads.map(|(key, source)| Read { key: dense(key), source }).collect();
-            let mut writes: Vec<u32> = self.writes(old).iter().map(|&key| dense(key)).collect();
+            let reads = reads.map(|(key, source)| Read { key: renumber_key(key), source }).collect();
+            let mut writes: Vec<u32> = self.writes(old).iter().map(|&key| renumber_key(key)).collect();
             writes.sort_unstable();
             rows.push((reads, writes));
         }
         starts.push(kept.len() as Node);
+
         let specs = kept.iter().zip(&rows).map(|(&old, (reads, writes))| NodeSpec {
             operation: self.operation[old as usize],
             begun: self.begun[old as usize],
@@ -303,8 +313,8 @@ impl Sessions {
             reads,
             writes,
         });
-        let mut key_names = vec![0; keys.len()];
-        for (old, new) in keys {
+        let mut key_names = vec![0; new_key_of.len()];
+        for (old, new) in new_key_of {
             key_names[new as usize] = self.key_name(old);
         }
         Sessions::build(specs, starts, forks, key_names)

@@ -76,18 +76,27 @@ pub(super) fn exists(steps: &Steps, limits: &Limits) -> bool {
     if progress.check_bytes(bytes(0)).is_err() {
         return false;
     }
+
     let mut prefix = Prefix::new(steps);
     let root = prefix.len();
-    let (mut visited, mut choices) = (FxHashSet::default(), Vec::<Choice>::new());
+    let mut visited = FxHashSet::default();
+    let mut choices: Vec<Choice> = Vec::new();
     // The stretches with more than the least leeway, in the order of their ends.
     let mut relaxed: Vec<(RangeInclusive<EventPosition>, usize)> = Vec::new();
-    let (mut furthest, mut level, mut stalled, mut configurations, mut is_alive) = (0, 0, 0, 0, true);
+    let mut furthest = 0;
+    let mut level = 0; // An index into `LEEWAYS`.
+    let mut stalled = 0; // Configurations since `furthest` or `level` changed.
+    let mut configurations = 0;
+    let mut is_alive = true; // False if the last write ended its branch.
+
     while let Some(due) = prefix.due() {
-        (configurations, stalled) = (configurations + 1, stalled + 1);
-        let within = progress.pause().and(progress.check_configurations(configurations));
-        if within.and(progress.check_bytes(bytes(visited.len()))).is_err() {
+        configurations += 1;
+        stalled += 1;
+        let within_limits = progress.pause().and(progress.check_configurations(configurations));
+        if within_limits.and(progress.check_bytes(bytes(visited.len()))).is_err() {
             return false;
         }
+
         if is_alive && due > furthest {
             (furthest, level, stalled) = (due, 0, 0);
         }
@@ -97,12 +106,16 @@ pub(super) fn exists(steps: &Steps, limits: &Limits) -> bool {
             let leeway = LEEWAYS[levels.max().unwrap_or(0)];
             choices.push(Choice { depth: prefix.len(), due, leeway, candidates: prefix.candidates(leeway) });
         }
+
+        // Try the next candidate of the deepest choice that has one.
         while choices.pop_if(|choice| choice.candidates.is_empty()).is_some() {}
         if let Some(choice) = choices.last_mut().filter(|_| stalled <= LEEWAYS[level].patience) {
             prefix.undo_to(choice.depth);
             is_alive = choice.candidates.pop().is_some_and(|step| prefix.write(step, choice.leeway));
             continue;
         }
+
+        // The search has stalled or has no candidate left: repeat the last stretch with more leeway.
         (level, stalled, is_alive) = (level + 1, 0, true);
         let Some(leeway) = LEEWAYS.get(level) else { return false };
         let from = furthest.saturating_sub(leeway.reach);

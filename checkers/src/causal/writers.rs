@@ -49,12 +49,13 @@ impl Writers {
             repeated: FxHashMap::default(),
             impossible: FxHashSet::default(),
         };
-        let mut uncertain = Vec::new();
+
+        let mut uncertain_cas = Vec::new();
         for operation in history.operations() {
             let row = operation.id().0;
             let failed = operation.outcome() == Outcome::Fail;
             if operation.outcome() == Outcome::Info && operation.function() == "cas" {
-                uncertain.push(row);
+                uncertain_cas.push(row);
             }
             for access in accesses.row(row) {
                 let momentary = match access.kind {
@@ -66,23 +67,28 @@ impl Writers {
                 writers.record((access.key, access.value), fresh);
             }
         }
-        if !uncertain.is_empty() {
-            writers.rule_out(accesses, &uncertain, initial);
+
+        if !uncertain_cas.is_empty() {
+            writers.rule_out(accesses, &uncertain_cas, initial);
         }
         writers
     }
 
+    /// Adds a write of a value to a key, and merges it with the known writes of that value.
     fn record(&mut self, (key, value): (u32, u32), fresh: WriteRecord) {
-        let first = &mut self.first[value as usize];
-        if first.0 == NONE {
-            *first = (key, fresh);
+        let (first_key, first_write) = &mut self.first[value as usize];
+        if *first_key == NONE {
+            *first_key = key;
+            *first_write = fresh;
             return;
         }
-        let known = if first.0 == key { &mut first.1 } else { self.others.entry((key, value)).or_insert(fresh) };
+
+        let known = if *first_key == key { first_write } else { self.others.entry((key, value)).or_insert(fresh) };
         if known.row == fresh.row {
             known.momentary &= fresh.momentary;
             return;
         }
+
         // A write that remains in the key takes precedence over an intermediate one, and any write over a failed one.
         let rank = |written: &WriteRecord| (written.failed, written.momentary);
         match (rank(known), rank(&fresh)) {
@@ -101,22 +107,25 @@ impl Writers {
     /// Finds each `cas` of unknown outcome that cannot have seen its expected value.
     fn rule_out(&mut self, accesses: &Accesses, uncertain: &[u32], initial: u32) {
         let expected = |row: u32| accesses.row(row).iter().find(|access| access.kind == Kind::Read);
-        let mut waiting: FxHashMap<(u32, u32), Vec<u32>> = FxHashMap::default();
+        let mut rows_expecting: FxHashMap<(u32, u32), Vec<u32>> = FxHashMap::default();
         let mut open: Vec<u32> = Vec::new();
         for &row in uncertain {
             let Some(read) = expected(row) else { continue };
-            waiting.entry((read.key, read.value)).or_default().push(row);
+            rows_expecting.entry((read.key, read.value)).or_default().push(row);
             open.push(row);
         }
+
         while let Some(row) = open.pop() {
             let Some(read) = expected(row) else { continue };
             let place = (read.key, read.value);
             if read.value == initial || self.impossible.contains(&row) || self.is_possible(place, row) {
                 continue;
             }
+
+            // Each `cas` that expects the value which this one would have written is checked again.
             self.impossible.insert(row);
             let written = accesses.row(row).iter().filter(|access| access.kind == Kind::Write);
-            open.extend(written.filter_map(|write| waiting.get(&(write.key, write.value))).flatten());
+            open.extend(written.filter_map(|write| rows_expecting.get(&(write.key, write.value))).flatten());
         }
     }
 

@@ -143,32 +143,36 @@ fn without_itself<'a>(sessions: &Sessions, clock: &'a [Node], write: Node) -> im
     clock.iter().enumerate().map(move |(at, &end)| if at == session { write } else { end })
 }
 
+/// Answers a batch of queries in one walk, and returns a violation if one of them shows it.
 fn answer(sessions: &Sessions, queries: &mut [Query], limits: &Limits) -> Result<Option<Violation>, Stopped> {
     if queries.is_empty() {
         return Ok(None);
     }
+
     queries.sort_unstable_by_key(|query| (query.top, query.reader));
     let mut is_asked = vec![false; sessions.len()];
-    let mut of_interest = vec![false; sessions.keys()];
+    let mut is_key_asked = vec![false; sessions.keys()];
     for query in queries.iter() {
         is_asked[query.top as usize] = true;
-        of_interest[query.key as usize] = true;
+        is_key_asked[query.key as usize] = true;
     }
-    let mut forked = vec![false; sessions.len()];
-    sessions.forks.iter().filter(|&&fork| fork != NONE).for_each(|&fork| forked[fork as usize] = true);
+    let mut is_forked = vec![false; sessions.len()];
+    sessions.forks.iter().filter(|&&fork| fork != NONE).for_each(|&fork| is_forked[fork as usize] = true);
+
     let progress = limits.start_phase("checking that writes follow reads", queries.len());
     let mut known = Known::default();
     let mut broken: Option<Query> = None;
     clocks::walk(sessions, limits, |node, _, clocks| {
         let session = sessions.session(node);
         // The writes of a transaction also follow its own reads.
-        for read in sessions.reads(node).iter().filter(|read| read.source != NONE && of_interest[read.key as usize]) {
+        for read in sessions.reads(node).iter().filter(|read| read.source != NONE && is_key_asked[read.key as usize]) {
             let past: Vec<Node> = without_itself(sessions, clocks.of(read.source), read.source).collect();
             match known.entry((session, read.key)) {
                 std::collections::hash_map::Entry::Occupied(mut entry) => join(entry.get_mut(), &past),
                 std::collections::hash_map::Entry::Vacant(entry) => _ = entry.insert(past),
             }
         }
+
         if is_asked[node as usize] {
             let begin = queries.partition_point(|query| query.top < node);
             for query in queries[begin..].iter().take_while(|query| query.top == node) {
@@ -180,20 +184,23 @@ fn answer(sessions: &Sessions, queries: &mut [Query], limits: &Limits) -> Result
                 }
             }
         }
-        if forked[node as usize] {
+
+        if is_forked[node as usize] {
             // A session that forks here starts with the knowledge of this one.
-            let behind: Vec<usize> = (0..sessions.count()).filter(|&other| sessions.forks[other] == node).collect();
-            let so_far: Vec<(u32, Vec<Node>)> = known
+            let forks: Vec<usize> = (0..sessions.count()).filter(|&other| sessions.forks[other] == node).collect();
+            let inherited: Vec<(u32, Vec<Node>)> = known
                 .iter()
-                .filter(|((of, _), _)| *of == session)
+                .filter(|((owner, _), _)| *owner == session)
                 .map(|((_, key), past)| (*key, past.clone()))
                 .collect();
-            for (fork, (key, past)) in behind.iter().flat_map(|&fork| so_far.iter().map(move |known| (fork, known))) {
+            for (fork, (key, past)) in forks.iter().flat_map(|&fork| inherited.iter().map(move |known| (fork, known))) {
                 known.insert((fork, *key), past.clone());
             }
         }
+
         progress.check_bytes((known.len() * (size_of::<Node>() * sessions.count() + 48)) as u64)
     })?;
+
     match broken {
         Some(query) => Ok(Some(explained(sessions, query, limits)?)),
         None => Ok(None),
@@ -204,8 +211,9 @@ fn answer(sessions: &Sessions, queries: &mut [Query], limits: &Limits) -> Result
 fn explained(sessions: &Sessions, query: Query, limits: &Limits) -> Result<Violation, Stopped> {
     let Query { top, seen_by, reader, key, source } = query;
     let mut followed: Option<(Node, Node)> = None;
-    let of_top = sessions.session(top);
-    let is_before = |node: Node| sessions.is_in_view(node, of_top) && (node < top || sessions.session(node) != of_top);
+    let top_session = sessions.session(top);
+    let is_before =
+        |node: Node| sessions.is_in_view(node, top_session) && (node < top || sessions.session(node) != top_session);
     clocks::walk(sessions, limits, |node, _, clocks| {
         if node != top && !is_before(node) {
             return Ok(());
@@ -218,19 +226,21 @@ fn explained(sessions: &Sessions, query: Query, limits: &Limits) -> Result<Viola
         }
         Ok(())
     })?;
-    let (writer, followed) = followed.expect("the query found such a write");
-    let via = sessions.reads(seen_by).iter().find(|read| read.source == top).map_or(key, |read| read.key);
-    let mut cycle = vec![Step { from: writer, to: followed, why: StepReason::Reads { key } }];
-    if followed != top {
-        cycle.push(Step { from: followed, to: top, why: StepReason::Process });
+    let (writer, read_by) = followed.expect("the query found such a write");
+
+    let top_key = sessions.reads(seen_by).iter().find(|read| read.source == top).map_or(key, |read| read.key);
+    let mut cycle = vec![Step { from: writer, to: read_by, why: StepReason::Reads { key } }];
+    if read_by != top {
+        cycle.push(Step { from: read_by, to: top, why: StepReason::Process });
     }
-    cycle.push(Step { from: top, to: seen_by, why: StepReason::Reads { key: via } });
+    cycle.push(Step { from: top, to: seen_by, why: StepReason::Reads { key: top_key } });
     if seen_by != reader {
         cycle.push(Step { from: seen_by, to: reader, why: StepReason::Process });
     }
     cycle.push(Step { from: reader, to: writer, why: StepReason::Overwrites { key } });
-    let is_known = source != NONE;
-    let support = if is_known { causal_path(sessions, source, writer).unwrap_or_default() } else { Vec::new() };
-    let beside = if is_known { vec![source] } else { Vec::new() };
+
+    let has_source = source != NONE;
+    let support = if has_source { causal_path(sessions, source, writer).unwrap_or_default() } else { Vec::new() };
+    let beside = if has_source { vec![source] } else { Vec::new() };
     Ok(Violation { name: "writes-follow-reads", cycle, support, beside })
 }

@@ -77,13 +77,15 @@ impl<'a> Prefix<'a> {
     /// The writes that may come next, the most promising one last.
     pub(crate) fn candidates(&self, leeway: Leeway) -> Vec<StepId> {
         let horizon = self.due().unwrap_or(NEVER).saturating_add(leeway.slack);
-        // Each write with its rank, and the versions that processes wait for.
-        let (mut writes, mut wanted) = (Vec::new(), Vec::new());
         let mut heads = self.heads.iter().map(|&id| (id, self.step(id))).peekable();
         let mut near: Vec<_> = std::iter::from_fn(|| heads.next_if(|(_, step)| step.invoked <= horizon)).collect();
         if !self.optional.is_empty() {
             near.extend(heads.take(LATER_HEADS).filter(|(_, step)| step.leaves.is_none()));
         }
+
+        // Each write with its rank, and each version that a process waits for with whether it is urgent.
+        let mut writes = Vec::new();
+        let mut wanted = Vec::new();
         for (id, step) in near {
             match step.needs.filter(|_| !self.is_legal(step)) {
                 None => writes.push((step.completed, id)),
@@ -93,6 +95,8 @@ impl<'a> Prefix<'a> {
                 }
             }
         }
+
+        // Add the optional writes that supply a wanted version. One that needs another version makes that wanted too.
         let mut at = 0;
         while let Some(&(version, is_urgent)) = wanted.get(at) {
             at += 1;
@@ -110,6 +114,7 @@ impl<'a> Prefix<'a> {
                 }
             }
         }
+
         writes.sort_unstable();
         writes.dedup();
         writes.into_iter().rev().map(|(_, id)| id).collect()
