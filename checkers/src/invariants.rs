@@ -141,6 +141,7 @@ pub fn judge(history: &History, invariant: Invariant, options: &Options) -> Resu
         let verdict = Verdict::Unknown(Undecided { reason: reason.to_owned() });
         return Ok(Report { verdict, figures: Vec::new(), undecided: Some(reason.to_owned()) });
     }
+
     let findings = match invariant {
         Invariant::Bank => bank::judge(history, options, Findings::default()),
         Invariant::Set => set::judge(history, options),
@@ -155,13 +156,15 @@ pub fn judge(history: &History, invariant: Invariant, options: &Options) -> Resu
         Invariant::Staleness => staleness::judge(history, options, Findings::default()),
         Invariant::Kafka => kafka::judge(history),
     };
-    let asked = |operation: Operation<'_>| invariant.judges().contains(&operation.function());
+
+    let is_judged = |operation: Operation<'_>| invariant.judges().contains(&operation.function());
     let unanswered = || {
         let functions = invariant.judges().join(" or ");
         format!("no {functions} returned a result, so nothing could be checked")
     };
-    let has_no_answer = findings.judged == 0 && history.operations().any(asked);
+    let has_no_answer = findings.judged == 0 && history.operations().any(is_judged);
     let undecided = findings.undecided.or_else(|| has_no_answer.then(unanswered));
+
     let verdict = match (findings.anomalies, &undecided) {
         (anomalies, _) if !anomalies.is_empty() => Verdict::Invalid(anomalies),
         (_, Some(reason)) => Verdict::Unknown(Undecided { reason: reason.clone() }),
@@ -446,6 +449,7 @@ fn first_mismatch(history: &History, invariant: Invariant) -> Option<InvariantMi
         function: operation.function().to_owned(),
         problem,
     };
+
     let is_stream = invariant == Invariant::Queue && stream::shows_in(history);
     let functions = if is_stream { stream::FUNCTIONS } else { invariant.functions() };
     for operation in history.operations() {
@@ -456,11 +460,13 @@ fn first_mismatch(history: &History, invariant: Invariant) -> Option<InvariantMi
             return Some(mismatch(operation, problem));
         }
     }
-    let twice = match invariant {
+
+    // These workloads tell writes apart by their key or value, so neither may repeat.
+    let repeated = match invariant {
         Invariant::LongFork => long_fork::two_versions(history),
         Invariant::Staleness => staleness::written_twice(history),
         Invariant::Kafka => kafka::sent_twice(history),
         _ => None,
     };
-    twice.map(|(operation, problem)| mismatch(operation, problem))
+    repeated.map(|(operation, problem)| mismatch(operation, problem))
 }

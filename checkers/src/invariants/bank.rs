@@ -158,36 +158,41 @@ impl<'a> Snapshots<'a> {
 fn judge_object(object: &Object<'_>, options: &Options, findings: &mut Findings) {
     let name = object.name();
     let snapshots = Snapshots::new(object);
-    let said = |read: Operation<'_>| format!("client {} read the accounts{name} {}", read.client(), read.ended());
+    let describe_read =
+        |read: Operation<'_>| format!("client {} read the accounts{name} {}", read.client(), read.ended());
+
     findings.judged += snapshots.all.len();
     findings.count("reads", snapshots.all.len());
+
     findings.count("nil-balances", snapshots.nil.len());
     let nil = snapshots.nil.iter();
-    let mut nil = nil.map(|(read, account)| (*read, format!("{}, and account {account} had no balance", said(*read))));
+    let mut nil =
+        nil.map(|(read, account)| (*read, format!("{}, and account {account} had no balance", describe_read(*read))));
     findings.list("nil-balance", &mut nil.clone());
     if let Some((read, sentence)) = nil.next() {
         findings.anomalies.push(anomaly("nil-balance", [read], sentence + &others(snapshots.nil.len(), "read")));
     }
+
     findings.count("negative-balances", snapshots.negative.len());
     let negative = snapshots.negative.iter().filter(|_| !options.negative_balances);
-    let mut negative = negative
-        .map(|(read, account, balance)| (*read, format!("{}, and account {account} held {balance}", said(*read))));
+    let mut negative = negative.map(|(read, account, balance)| {
+        (*read, format!("{}, and account {account} held {balance}", describe_read(*read)))
+    });
     findings.list("negative-value", &mut negative.clone());
     if let Some((read, sentence)) = negative.next() {
-        findings.anomalies.push(anomaly(
-            "negative-value",
-            [read],
-            sentence + &others(snapshots.negative.len(), "read"),
-        ));
+        let sentence = sentence + &others(snapshots.negative.len(), "read");
+        findings.anomalies.push(anomaly("negative-value", [read], sentence));
     }
-    judge_accounts(&snapshots, options, &said, findings);
-    judge_totals(&snapshots, options, &said, findings);
+
+    judge_accounts(&snapshots, options, &describe_read, findings);
+    judge_totals(&snapshots, options, &describe_read, findings);
 }
 
+/// Reports the reads that show other accounts than the expected ones.
 fn judge_accounts<'a>(
     snapshots: &Snapshots<'a>,
     options: &'a Options,
-    said: &dyn Fn(Operation<'a>) -> String,
+    describe_read: &dyn Fn(Operation<'a>) -> String,
     findings: &mut Findings,
 ) {
     let usual = snapshots.usual(|read| Some(read.accounts));
@@ -196,30 +201,35 @@ fn judge_accounts<'a>(
         (None, Some(usual)) => snapshots.accounts[usual.accounts].iter().copied().collect(),
         (None, None) => return,
     };
+
     let differs = |shown: &Vec<Account<'a>>| {
         shown.len() != expected.len() || shown.iter().any(|account| !expected.contains(account))
     };
-    let wrong: Vec<bool> = snapshots.accounts.iter().map(differs).collect();
-    let all: Vec<&Snapshot<'a>> = snapshots.all.iter().filter(|read| wrong[read.accounts]).collect();
-    let Some(first) = all.first().copied().copied() else { return };
+    let is_wrong: Vec<bool> = snapshots.accounts.iter().map(differs).collect();
+    let wrong_reads: Vec<&Snapshot<'a>> = snapshots.all.iter().filter(|read| is_wrong[read.accounts]).collect();
+    let Some(first) = wrong_reads.first().copied().copied() else { return };
+
     // If some read shows an account with balance 0, a missing account is a violation. That read is then part of the
     // proof.
     let (read, witness) = match (&options.accounts, snapshots.empty, usual) {
         (Some(_), ..) => (first, None),
-        (None, Some(empty), Some(usual)) if wrong[empty.accounts] => (empty, Some(usual.read)),
+        (None, Some(empty), Some(usual)) if is_wrong[empty.accounts] => (empty, Some(usual.read)),
         (None, Some(empty), _) => (first, Some(empty.read)),
         (None, None, _) => return,
     };
-    findings.count("different-accounts", all.len());
+    findings.count("different-accounts", wrong_reads.len());
+
     let shown = &snapshots.accounts[read.accounts];
-    let set: FxHashSet<Account<'a>> = shown.iter().copied().collect();
-    let lacking = expected.iter().filter(|account| !set.contains(account)).min_by_key(|account| account.to_string());
-    let strange = || shown.iter().find(|account| !expected.contains(account));
-    let problem = match (lacking, strange()) {
+    let shown_set: FxHashSet<Account<'a>> = shown.iter().copied().collect();
+    let lacking =
+        expected.iter().filter(|account| !shown_set.contains(account)).min_by_key(|account| account.to_string());
+    let unexpected = shown.iter().find(|account| !expected.contains(account));
+    let problem = match (lacking, unexpected) {
         (Some(account), _) => format!("account {account} was missing"),
         (None, Some(account)) => format!("there was an account {account}"),
         (None, None) => return,
     };
+
     let against = match witness {
         Some(other) => {
             let verb = if lacking.is_some() { "found it" } else { "did not find it" };
@@ -227,14 +237,14 @@ fn judge_accounts<'a>(
         }
         None => " compared with the given accounts".to_owned(),
     };
-    let sentence = format!("{}, and {problem}{against}{}", said(read.read), others(all.len(), "read"));
+    let sentence = format!("{}, and {problem}{against}{}", describe_read(read.read), others(wrong_reads.len(), "read"));
     findings.anomalies.push(anomaly("different-accounts", [read.read].into_iter().chain(witness), sentence));
 }
 
 fn judge_totals<'a>(
     snapshots: &Snapshots<'a>,
     options: &Options,
-    said: &dyn Fn(Operation<'a>) -> String,
+    describe_read: &dyn Fn(Operation<'a>) -> String,
     findings: &mut Findings,
 ) {
     let usual = snapshots.usual(|read| read.total);
@@ -256,7 +266,8 @@ fn judge_totals<'a>(
         Some(other) => format!("than client {} found {}", other.client(), other.ended()),
         None => format!("than the expected {expected}"),
     };
-    let describe = |one: &WrongTotal<'a>| format!("{}, and they held {} {against}", said(one.read), one.amounts());
+    let describe =
+        |one: &WrongTotal<'a>| format!("{}, and they held {} {against}", describe_read(one.read), one.amounts());
     findings.list("wrong-total", &mut wrong.iter().map(|one| (one.read, describe(one))));
 
     let mut sentence = describe(first) + &others(wrong.len(), "read");

@@ -51,9 +51,10 @@ fn written<'a>(object: &Object<'a>) -> FxHashMap<&'a Value, Written<'a>> {
 
 fn judge_object(object: &Object<'_>, findings: &mut Findings) {
     let written = written(object);
-    let mut ends: Vec<(EventPosition, &Value)> =
+    let mut acknowledged: Vec<(EventPosition, &Value)> =
         written.iter().filter_map(|(comment, known)| Some((known.ended?.completed(), *comment))).collect();
-    ends.sort_unstable();
+    acknowledged.sort_unstable();
+
     let mut reversed = Vec::new();
     for read in object.completed("read") {
         let Some(shown) = elements(read.result()) else { continue };
@@ -61,15 +62,22 @@ fn judge_object(object: &Object<'_>, findings: &mut Findings) {
         let shown: FxHashSet<&Value> = shown.into_iter().collect();
         let known = shown.iter().filter_map(|comment| written.get(comment));
         let Some(last) = known.map(|known| known.first).max_by_key(|write| write.invoked()) else { continue };
-        let was_there = |end: EventPosition| end < last.invoked();
-        let expected = ends.partition_point(|(end, _)| was_there(*end));
-        let end = |comment: &&&Value| written.get(**comment).and_then(|known| known.ended);
-        let seen = shown.iter().filter(|comment| end(comment).is_some_and(|end| was_there(end.completed()))).count();
+
+        // The read must show each comment that was acknowledged before `last` began. Counting them avoids a scan of all
+        // comments.
+        let is_required = |end: EventPosition| end < last.invoked();
+        let expected = acknowledged.partition_point(|(end, _)| is_required(*end));
+        let write_of = |comment: &&&Value| written.get(**comment).and_then(|known| known.ended);
+        let seen = shown
+            .iter()
+            .filter(|comment| write_of(comment).is_some_and(|write| is_required(write.completed())))
+            .count();
         if seen < expected {
-            let missing = ends[..expected].iter().find(|(_, comment)| !shown.contains(comment));
+            let missing = acknowledged[..expected].iter().find(|(_, comment)| !shown.contains(comment));
             reversed.extend(missing.and_then(|(_, comment)| Some((written.get(comment)?.ended?, last, read))));
         }
     }
+
     findings.count("causal-reverse", reversed.len());
     if let Some((missing, last, read)) = reversed.first() {
         let sentence = format!(

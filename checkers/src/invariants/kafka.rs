@@ -150,7 +150,8 @@ fn find<'a>(operations: &[Operation<'a>], is_timed: bool) -> (Vec<Violation<'a>>
     let jumps = Jumps::new(&log);
     let (missed, doubts) = lost::find(operations, &log, &jumps, is_timed);
     let (closed, backwards) = log.cycle(cycles::find(operations, &log, is_timed));
-    let all = [
+
+    let summaries = [
         ("lost-message", log.lost(&missed)),
         ("aborted-read", log.not_sent(true)),
         ("unexpected-message", log.not_sent(false)),
@@ -164,7 +165,8 @@ fn find<'a>(operations: &[Operation<'a>], is_timed: bool) -> (Vec<Violation<'a>>
         ("reordered-poll", log.backwards(&log.consumed, "polled")),
         ("reordered-send", log.backwards(&log.produced, "was given")),
     ];
-    let violations = all
+
+    let violations = summaries
         .into_iter()
         .filter_map(|(name, (count, first))| first.map(|(proof, sentence)| Violation { name, count, proof, sentence }));
     (violations.collect(), doubts)

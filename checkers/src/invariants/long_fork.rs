@@ -44,7 +44,9 @@ fn judge_object(object: &Object<'_>, findings: &mut Findings) {
     let mut numbers: FxHashMap<&Value, u32> = FxHashMap::default();
     let mut names: Vec<&Value> = Vec::new();
     let mut snapshots: IndexMap<Box<[(u32, bool)]>, Operation<'_>, FxBuildHasher> = IndexMap::default();
-    let (mut reads, mut early, mut late) = (0, 0, 0);
+    let mut reads = 0;
+    let mut early = 0; // Reads that saw no write.
+    let mut late = 0; // Reads that saw the writes of all their keys.
     for read in object.operations.iter().copied().filter(|operation| operation.outcome() == Outcome::Ok) {
         let mut keys: Vec<(u32, bool)> = Vec::new();
         for (_, key, value) in parts(read.result()).filter(|(kind, ..)| is_read(kind)) {
@@ -57,6 +59,7 @@ fn judge_object(object: &Object<'_>, findings: &mut Findings) {
         if keys.is_empty() {
             continue;
         }
+
         reads += 1;
         early += usize::from(keys.iter().all(|(_, seen)| !seen));
         late += usize::from(keys.iter().all(|(_, seen)| *seen));
@@ -65,11 +68,13 @@ fn judge_object(object: &Object<'_>, findings: &mut Findings) {
         snapshots.entry(keys.into_boxed_slice()).or_insert(read);
     }
     let snapshots: Vec<Snapshot<'_>> = snapshots.into_iter().map(|(keys, read)| Snapshot { read, keys }).collect();
+
     findings.judged += reads;
     findings.count("reads", reads);
     findings.count("early-reads", early);
     findings.count("late-reads", late);
     findings.count("snapshots", snapshots.len());
+
     let forked = on_cycles(&snapshots, names.len());
     findings.count("forked", forked.len());
     if !forked.is_empty() {
@@ -163,12 +168,13 @@ impl<'a> Graph<'a> {
     /// Returns the shortest cycle through a snapshot: each snapshot with the key that it saw and its predecessor
     /// missed.
     fn cycle(&self, start: usize) -> Option<Vec<(usize, u32)>> {
+        // A breadth-first search. `reached` holds the predecessor of each snapshot, and the key between them.
         let mut reached: FxHashMap<usize, (usize, u32)> = FxHashMap::default();
-        let mut passed: FxHashSet<u32> = FxHashSet::default();
+        let mut passed_keys: FxHashSet<u32> = FxHashSet::default();
         let mut queue = VecDeque::from([start]);
         while let Some(at) = queue.pop_front() {
             for (key, next) in self.after(at) {
-                if !passed.insert(key) {
+                if !passed_keys.insert(key) {
                     continue;
                 }
                 for next in next.iter().map(|next| *next as usize) {
@@ -182,6 +188,7 @@ impl<'a> Graph<'a> {
                 break;
             }
         }
+
         let mut cycle = Vec::new();
         let mut at = start;
         loop {
@@ -210,6 +217,7 @@ impl<'a> Graph<'a> {
     }
 }
 
+/// Describes a short cycle among the `forked` snapshots.
 fn fork(object: &Object<'_>, snapshots: &[Snapshot<'_>], forked: &[usize], names: &[&Value]) -> crate::Anomaly {
     let graph = Graph::from_snapshots(snapshots, forked, names.len());
     let mut cycle = graph.shortest(graph.on_a_cycle().into_iter().chain(forked.iter().copied().take(STARTS)));
@@ -219,13 +227,15 @@ fn fork(object: &Object<'_>, snapshots: &[Snapshot<'_>], forked: &[usize], names
         let among: Vec<usize> = cycle.iter().map(|(at, _)| *at).collect();
         cycle = Graph::from_snapshots(snapshots, &among, names.len()).shortest(among.iter().copied());
     }
+
     // The explanation starts with the first read.
     let first = cycle.iter().enumerate().min_by_key(|(_, (at, _))| *at).map_or(0, |(place, _)| place);
     cycle.rotate_left(first);
     let steps = cycle.iter().enumerate().map(|(place, &(at, saw))| {
         let read = snapshots[at].read;
         let missed = cycle[(place + 1) % cycle.len()].1;
-        let (saw, missed) = (names[saw as usize], names[missed as usize]);
+        let saw = names[saw as usize];
+        let missed = names[missed as usize];
         let name = if place == 0 { object.name() } else { String::new() };
         let who = format!("client {} saw the write to key {saw}{name} {}", read.client(), read.ended());
         if cycle.len() == 1 {
@@ -241,11 +251,12 @@ fn fork(object: &Object<'_>, snapshots: &[Snapshot<'_>], forked: &[usize], names
     if forked.len() > cycle.len() {
         sentence += &format!("; in all, {} different snapshots have no common order", forked.len());
     }
+
     let mut fork = anomaly("long-fork", cycle.iter().map(|(at, _)| snapshots[*at].read), sentence);
-    let wanted: Vec<&Value> = cycle.iter().map(|(_, key)| names[*key as usize]).collect();
+    let cycle_keys: Vec<&Value> = cycle.iter().map(|(_, key)| names[*key as usize]).collect();
     let writes = object.operations.iter().copied().filter(|operation| {
         operation.outcome() != Outcome::Fail
-            && parts(operation.argument()).any(|(kind, key, _)| is_write(kind) && wanted.contains(&key))
+            && parts(operation.argument()).any(|(kind, key, _)| is_write(kind) && cycle_keys.contains(&key))
     });
     fork.unreduced = !is_short;
     fork.sources = writes.map(Operation::id).collect();

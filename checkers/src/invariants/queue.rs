@@ -150,7 +150,6 @@ fn lost_element<'a>(
     empty: Operation<'a>,
 ) -> Anomaly {
     let (element, enqueue) = lost[0];
-    let (proof, came_out) = proof_of_loss(uses_by_element, &lost[..=taken]);
     let excuse = match taken {
         0 => String::new(),
         1 => format!(", and the dequeue with an unknown outcome cannot have taken all {}", lost.len()),
@@ -165,9 +164,12 @@ fn lost_element<'a>(
         empty.ended(),
         others(lost.len() - taken, "element"),
     );
+
+    // One more lost element than the dequeues of unknown outcome can have taken proves the loss.
+    let (proof, dequeues) = proof_of_loss(uses_by_element, &lost[..=taken]);
     let mut loss = anomaly("lost-element", proof.into_iter().chain([empty]), sentence);
     let excuses = object.operations.iter().filter(|o| o.function() == "dequeue" && o.outcome() == Outcome::Info);
-    loss.sources = excuses.copied().chain(came_out).map(Operation::id).collect();
+    loss.sources = excuses.copied().chain(dequeues).map(Operation::id).collect();
     loss
 }
 

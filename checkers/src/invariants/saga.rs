@@ -73,25 +73,31 @@ pub fn check(trace: &[Entry]) -> Sagas {
 pub fn check_named(trace: &[Entry], name_of: &dyn Fn(u64) -> String) -> Sagas {
     let mut sagas: BTreeMap<u64, Saga> = BTreeMap::new();
     let mut found = Sagas::default();
-    let (mut visible, mut taken_back) = (Vec::new(), Vec::new());
+    let mut visible = Vec::new();
+    let mut taken_back = Vec::new();
+
     for (place, entry) in trace.iter().enumerate() {
         let saga = sagas.entry(entry.saga).or_default();
         if saga.breach.is_some() {
             continue;
         }
-        let (since, ended) = (|place: usize| entry.at.saturating_sub(trace[place].at), saga.ended);
-        let undone = saga.done.last().copied();
+
+        let since = |place: usize| entry.at.saturating_sub(trace[place].at);
+        let had_ended = saga.ended;
+        let last_done = saga.done.last().copied();
         saga.breach = saga.step(place, entry.event);
+
         match entry.event {
-            SagaEvent::Compensated(_) if saga.breach.is_none() => taken_back.extend(undone.map(since)),
-            SagaEvent::Completed if !ended => found.completed += 1,
-            SagaEvent::Aborted if !ended => found.aborted += 1,
+            SagaEvent::Compensated(_) if saga.breach.is_none() => taken_back.extend(last_done.map(since)),
+            SagaEvent::Completed if !had_ended => found.completed += 1,
+            SagaEvent::Aborted if !had_ended => found.aborted += 1,
             _ => {}
         }
         if saga.ended && saga.breach.is_none() {
             visible.extend(saga.first.map(since));
         }
     }
+
     let end = trace.last().map_or(0, |entry| entry.at);
     for (name, mut saga) in sagas {
         if saga.breach.is_none() && !saga.ended {
@@ -103,6 +109,7 @@ pub fn check_named(trace: &[Entry], name_of: &dyn Fn(u64) -> String) -> Sagas {
         let named = |breach: Breach| Breach { sentence: format!("{}: {}", name_of(name), breach.sentence), ..breach };
         found.breaches.extend(saga.breach.map(named));
     }
+
     found.partly_visible = Distribution::new(visible);
     found.taken_back_after = Distribution::new(taken_back);
     found
@@ -185,21 +192,24 @@ impl Saga {
     }
 
     fn step_compensated(&mut self, place: usize, step: usize) -> Option<Breach> {
-        let top = self.done.len() + self.compensated.len();
-        if (self.done.len()..top).contains(&step) {
-            let before = self.compensated[top - 1 - step];
+        // Steps below `done.len()` are still in effect, and those from there to `ever_done` are compensated.
+        let ever_done = self.done.len() + self.compensated.len();
+        if (self.done.len()..ever_done).contains(&step) {
+            let before = self.compensated[ever_done - 1 - step];
             let sentence = format!("step {step} was compensated twice");
             return Some(breach("repeated-compensation", vec![before, place], sentence));
         }
-        if step >= top {
+        if step >= ever_done {
             let sentence = format!("step {step} was compensated, but never done");
             return Some(breach("needless-compensation", vec![place], sentence));
         }
+
         let last = self.done.len() - 1;
         if step != last {
             let sentence = format!("step {step} was compensated while step {last}, which was done after it, was not");
             return Some(breach("compensation-out-of-order", vec![self.done[last], place], sentence));
         }
+
         self.done.pop();
         self.compensated.push(place);
         None

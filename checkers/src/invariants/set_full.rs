@@ -84,22 +84,24 @@ pub fn elements(history: &History) -> Result<Vec<Element<'_>>, InvariantMismatch
 
 pub(super) fn judge(history: &History, options: &Options) -> Findings {
     let mut findings = Findings::default();
-    let (mut stale, mut lost) = (Vec::new(), Vec::new());
+    let mut stale_for = Vec::new();
+    let mut lost_after = Vec::new();
     for object in objects(history) {
         let set_reads = SetReads::new(&object);
         report(&object, &set_reads, options, &mut findings);
         for trace in set_reads.traces() {
             match trace.fate() {
-                Fate::Stale => stale.extend(trace.after()),
-                Fate::Lost => lost.extend(trace.after()),
+                Fate::Stale => stale_for.extend(trace.after()),
+                Fate::Lost => lost_after.extend(trace.after()),
                 Fate::Stable | Fate::NeverRead => {}
             }
         }
     }
+
     let names = ["stale-for-p50-ns", "stale-for-p90-ns", "stale-for-p99-ns", "stale-for-max-ns"];
-    findings.add_percentiles(names, &Distribution::new(stale));
+    findings.add_percentiles(names, &Distribution::new(stale_for));
     let names = ["lost-after-p50-ns", "lost-after-p90-ns", "lost-after-p99-ns", "lost-after-max-ns"];
-    findings.add_percentiles(names, &Distribution::new(lost));
+    findings.add_percentiles(names, &Distribution::new(lost_after));
     findings
 }
 
@@ -173,21 +175,25 @@ impl<'a> SetReads<'a> {
         let mut set_reads = SetReads { adds, seen, reads: 0, twice: (0, None), unexpected: Default::default() };
         let reads: Vec<Operation<'a>> = object.completed("read").filter(|read| *read.result() != Value::Nil).collect();
         set_reads.reads = reads.len();
+
         // For each element: the last processed read that showed it.
-        let mut marked: Vec<usize> = vec![usize::MAX; set_reads.adds.len()];
-        let mut wanted: Vec<usize> = (0..set_reads.adds.len()).collect();
-        let mut unknown: FxHashMap<&Value, usize> = FxHashMap::default();
+        let mut shown_in: Vec<usize> = vec![usize::MAX; set_reads.adds.len()];
+        let mut never_missed: Vec<usize> = (0..set_reads.adds.len()).collect();
+        // Like `shown_in`, for elements without an add.
+        let mut foreign_shown_in: FxHashMap<&Value, usize> = FxHashMap::default();
+
         for (number, read) in reads.into_iter().enumerate().rev() {
             for element in shown_by(read.result()).into_iter().flatten() {
                 let place = places.get(element).copied();
-                let before = match place {
-                    Some(at) => std::mem::replace(&mut marked[at], number),
-                    None => unknown.insert(element, number).unwrap_or(usize::MAX),
+                let previous_read = match place {
+                    Some(at) => std::mem::replace(&mut shown_in[at], number),
+                    None => foreign_shown_in.insert(element, number).unwrap_or(usize::MAX),
                 };
-                if before == number {
+                if previous_read == number {
                     set_reads.twice = (set_reads.twice.0 + 1, Some((element, read)));
                     continue;
                 }
+
                 if !may_be_seen(element, &set_reads.adds, &places, read) {
                     set_reads.unexpected.0.insert(element);
                     set_reads.unexpected.1 = Some((element, read, place.is_some()));
@@ -198,11 +204,13 @@ impl<'a> SetReads<'a> {
                     seen.known = Some((read.completed(), read));
                 }
             }
-            wanted.retain(|&at| {
-                if marked[at] != number {
+
+            // Reads come in reverse, so the first one that misses an element is the last to begin.
+            never_missed.retain(|&at| {
+                if shown_in[at] != number {
                     set_reads.seen[at].absent = Some(read);
                 }
-                marked[at] == number
+                shown_in[at] == number
             });
         }
         set_reads
@@ -215,36 +223,44 @@ impl<'a> SetReads<'a> {
     }
 }
 
+/// Adds the figures of one set, and an anomaly for each kind of violation.
 fn report<'a>(object: &Object<'a>, set_reads: &SetReads<'a>, options: &Options, findings: &mut Findings) {
     let name = object.name();
     findings.judged += set_reads.reads;
     if set_reads.reads == 0 && !set_reads.adds.is_empty() {
         findings.undecided = Some(format!("no read{name} succeeded, so the contents of the set are unknown"));
     }
-    let of = |wanted: Fate| set_reads.traces().filter(move |trace| trace.fate() == wanted);
-    let (stable, stale, lost) = (of(Fate::Stable).count(), of(Fate::Stale).count(), of(Fate::Lost).count());
+
+    let with_fate = |wanted: Fate| set_reads.traces().filter(move |trace| trace.fate() == wanted);
+    let stable = with_fate(Fate::Stable).count();
+    let stale = with_fate(Fate::Stale).count();
+    let lost = with_fate(Fate::Lost).count();
     findings.count("elements", set_reads.traces().count());
     findings.count("stable", stable);
     findings.count("stale", stale);
-    findings.count("never-read", of(Fate::NeverRead).count());
+    findings.count("never-read", with_fate(Fate::NeverRead).count());
     findings.count("lost", lost);
     let acknowledged = set_reads.adds.iter().any(|adds| adds.acknowledged.is_some());
     if set_reads.reads > 0 && acknowledged && stable + stale + lost == 0 {
         findings.undecided = Some(format!("no read{name} began after an element was added"));
     }
-    if let Some((trace, (known, absent))) = of(Fate::Lost).find_map(|trace| Some((trace, trace.missed()?))) {
+
+    if let Some((trace, (known, absent))) = with_fate(Fate::Lost).find_map(|trace| Some((trace, trace.missed()?))) {
         let known = trace.simplest_proof(known, absent);
         let sentence = format!(
             "{}, but client {} did not find it {}, nor did any later read{}",
             was_there(trace.adds.element, known, &name),
             absent.client(),
             absent.began(),
-            others_by_name(lost, "element", of(Fate::Lost).map(|trace| trace.adds.element)),
+            others_by_name(lost, "element", with_fate(Fate::Lost).map(|trace| trace.adds.element)),
         );
         findings.anomalies.push(with_source(anomaly("lost-element", [known, absent], sentence), trace.adds, known));
     }
-    let first = of(Fate::Stale).find_map(|trace| Some((trace, trace.missed()?, trace.seen.present?)));
-    if let (Some((trace, (known, absent), present)), true) = (first, options.linearizable) {
+
+    let first_stale = with_fate(Fate::Stale).find_map(|trace| Some((trace, trace.missed()?, trace.seen.present?)));
+    if options.linearizable
+        && let Some((trace, (known, absent), present)) = first_stale
+    {
         let known = trace.simplest_proof(known, absent);
         let sentence = format!(
             "{}, but client {} did not find it {}; client {} did {}{}",
@@ -253,20 +269,22 @@ fn report<'a>(object: &Object<'a>, set_reads: &SetReads<'a>, options: &Options, 
             absent.began(),
             present.client(),
             present.began(),
-            others_by_name(stale, "element", of(Fate::Stale).map(|trace| trace.adds.element)),
+            others_by_name(stale, "element", with_fate(Fate::Stale).map(|trace| trace.adds.element)),
         );
         let stale = anomaly("stale-element", [known, absent, present], sentence);
         findings.anomalies.push(with_source(stale, trace.adds, known));
     }
+
     let (twice, first) = set_reads.twice;
     findings.count("duplicated", twice);
     if let Some((element, read)) = first {
         findings.anomalies.push(duplicated_element(element, read, &name, twice));
     }
-    let (all, first) = &set_reads.unexpected;
-    findings.count("unexpected", all.len());
+
+    let (elements, first) = &set_reads.unexpected;
+    findings.count("unexpected", elements.len());
     if let Some((element, read, named)) = *first {
-        findings.anomalies.push(unexpected_element(element, read, &name, all.len(), named));
+        findings.anomalies.push(unexpected_element(element, read, &name, elements.len(), named));
     }
 }
 

@@ -195,6 +195,7 @@ fn is_certain(operation: Operation<'_>) -> bool {
 }
 
 impl<'a> Measures<'a> {
+    /// Adds the measurements of the reads of one register.
     fn with(mut self, object: &Object<'a>) -> Measures<'a> {
         let writes: FxHashMap<ValueId, Operation<'a>> = object
             .operations
@@ -202,6 +203,8 @@ impl<'a> Measures<'a> {
             .filter(|operation| operation.function() == "write" && operation.outcome() != Outcome::Fail)
             .map(|write| (write.argument_id(), *write))
             .collect();
+
+        // For each value: the first acknowledgement or read that proves its write.
         let mut settled: FxHashMap<ValueId, (EventPosition, Operation<'a>)> = FxHashMap::default();
         for write in writes.values().filter(|write| is_certain(**write)) {
             settled.insert(write.argument_id(), (write.completed(), *write));
@@ -212,14 +215,18 @@ impl<'a> Measures<'a> {
                 *known = (read.completed(), read);
             }
         }
+
         // Sorted by invocation, so that the writes that are newer than a given one are at the end.
         let certain: Vec<Operation<'a>> = object.operations.iter().copied().filter(|o| is_certain(*o)).collect();
-        let mut first_end: Vec<Operation<'a>> = certain.clone();
+        // For each index: of the writes from there on, the one that completed first.
+        let mut first_to_complete: Vec<Operation<'a>> = certain.clone();
         for at in (1..certain.len()).rev() {
-            if first_end[at].completed() < first_end[at - 1].completed() {
-                first_end[at - 1] = first_end[at];
+            if first_to_complete[at].completed() < first_to_complete[at - 1].completed() {
+                first_to_complete[at - 1] = first_to_complete[at];
             }
         }
+
+        // The reads are swept in order of invocation; `ended` marks the writes that have completed by then.
         let mut by_end: Vec<usize> = (0..certain.len()).collect();
         by_end.sort_unstable_by_key(|&at| certain[at].completed());
         let mut ended = SuffixCounts::new(certain.len());
@@ -228,17 +235,19 @@ impl<'a> Measures<'a> {
             while let Some(at) = by_end.next_if(|&at| certain[at].completed() < read.invoked()) {
                 ended.add(at);
             }
+
             let source = writes.get(&read.result_id()).copied();
-            let holds_at_first = [Some(ValueId::NIL), self.initial].contains(&Some(read.result_id()));
-            let initial = source.is_none() && holds_at_first;
-            if source.is_none() && !initial {
+            let is_initial_value = [Some(ValueId::NIL), self.initial].contains(&Some(read.result_id()));
+            let is_initial = source.is_none() && is_initial_value;
+            if source.is_none() && !is_initial {
                 self.unwritten += 1;
                 continue;
             }
-            let settled = settled.get(&read.result_id()).copied().filter(|_| !initial);
-            let newer = settled.map_or(0, |(end, _)| certain.partition_point(|write| write.invoked() < end));
-            let versions = ended.count_from(newer);
-            let since = first_end.get(newer).filter(|_| versions > 0);
+
+            let settled = settled.get(&read.result_id()).copied().filter(|_| !is_initial);
+            let first_newer = settled.map_or(0, |(end, _)| certain.partition_point(|write| write.invoked() < end));
+            let versions = ended.count_from(first_newer);
+            let since = first_to_complete.get(first_newer).filter(|_| versions > 0);
             let nanoseconds = match since {
                 Some(first) => read.invoked_at().zip(first.completed_at()).map(|(now, then)| now.saturating_sub(then)),
                 None => read.invoked_at().map(|_| 0),
@@ -264,6 +273,7 @@ fn report(object: &Object<'_>, worst: &Measured<'_>, versions: u64, findings: &m
     newer.sort_unstable_by_key(|write| write.completed());
     newer.truncate(usize::try_from(versions).unwrap_or(usize::MAX).saturating_add(1));
     let Some(first) = newer.first().copied() else { return };
+
     let read = worst.read;
     let sentence = format!(
         "{}: client {} had completed the first newer write, of {}, {}",
@@ -272,11 +282,12 @@ fn report(object: &Object<'_>, worst: &Measured<'_>, versions: u64, findings: &m
         first.argument(),
         first.ended(),
     );
+
     // The proof needs the read that showed the write's effect only if the acknowledgement came too late.
     let acknowledged =
         worst.source.filter(|source| source.outcome() == Outcome::Ok).map_or(NEVER, Operation::completed);
-    let needed = newer.iter().any(|write| write.invoked() < acknowledged);
-    let settled = worst.settled.filter(|_| needed).map(|(_, operation)| operation);
+    let is_read_needed = newer.iter().any(|write| write.invoked() < acknowledged);
+    let settled = worst.settled.filter(|_| is_read_needed).map(|(_, operation)| operation);
     let proof = newer.into_iter().chain([read]).chain(worst.source).chain(settled);
     findings.anomalies.push(anomaly("stale-read", proof, sentence));
 }

@@ -56,6 +56,7 @@ fn judge_object<'a>(object: &Object<'a>, findings: &mut Findings) {
     {
         published.entry(publish.argument()).or_insert(*publish);
     }
+
     let mut fetched: FxHashSet<&Value> = FxHashSet::default();
     let mut unexpected: Vec<(&Value, Operation<'a>)> = Vec::new();
     // Of the fetched messages, the publish that began last, and its fetch.
@@ -75,12 +76,16 @@ fn judge_object<'a>(object: &Object<'a>, findings: &mut Findings) {
             }
         }
     }
+
     findings.count("published", published.len());
     findings.count("fetched", fetched.len());
     findings.count("unexpected", unexpected.len());
+
+    // The latest empty fetch among the last ones of all consumers.
     let empty = last_fetches.into_values().filter(|fetch| messages(*fetch).is_empty()).max_by_key(|fetch| fetch.id());
     let missing = object.completed("publish").filter(|publish| !fetched.contains(publish.argument())).collect();
     judge_missing(object, missing, newest, empty, findings);
+
     if let Some((message, fetch)) = unexpected.first() {
         let sentence = format!(
             "client {} fetched {message}{} {}, but no publish of it had begun by then, or each had failed{}",
@@ -101,12 +106,13 @@ fn judge_missing<'a>(
     empty: Option<Operation<'a>>,
     findings: &mut Findings,
 ) {
-    let passed_by = |publish: Operation<'a>| newest.filter(|(later, _)| publish.completed() < later.invoked());
-    let ended_by = |publish: Operation<'a>| empty.filter(|empty| publish.completed() < empty.invoked());
+    let later_fetched = |publish: Operation<'a>| newest.filter(|(later, _)| publish.completed() < later.invoked());
+    let empty_fetch_after = |publish: Operation<'a>| empty.filter(|empty| publish.completed() < empty.invoked());
     let may_be_received = object.operations.iter().any(|one| may_have_received(*one));
     let (lost, doubtful): (Vec<_>, Vec<_>) = missing
         .into_iter()
-        .partition(|one| !may_be_received && (passed_by(*one).is_some() || ended_by(*one).is_some()));
+        .partition(|one| !may_be_received && (later_fetched(*one).is_some() || empty_fetch_after(*one).is_some()));
+
     findings.count("lost", lost.len());
     findings.count("not-fetched", doubtful.len());
     if !doubtful.is_empty() {
@@ -119,8 +125,9 @@ fn judge_missing<'a>(
             object.name(),
         ));
     }
+
     let Some(&first) = lost.first() else { return };
-    let (evidence, although) = match (passed_by(first), ended_by(first)) {
+    let (evidence, although) = match (later_fetched(first), empty_fetch_after(first)) {
         (Some((later, fetch)), _) => {
             (vec![later, fetch], format!("client {} fetched the later message {}", fetch.client(), later.argument()))
         }

@@ -321,15 +321,17 @@ impl<'a> Search<'a> {
 
     /// Lists the choices before the next event, the best one last, with small subsets of transfers or with all.
     fn choices(&mut self, state: &State, with_all: bool) -> Vec<Choice> {
-        let closes = self.events[state.event].1;
-        let closing = state.transfers.iter().find(|(open, _)| *open == closes);
+        let completing = self.events[state.event].1;
+        let completing_transfer = state.transfers.iter().find(|(open, _)| *open == completing);
         let mut choices = Vec::new();
-        if let (Some((_, must)), false) = (closing, with_all) {
-            if !must {
+        if let (Some((_, must_apply)), false) = (completing_transfer, with_all) {
+            if !must_apply {
                 choices.push(Choice::WasApplied);
             }
             choices.push(Choice::Applies);
         }
+
+        // For each pending read: the subsets of pending transfers that lead to its balances.
         let mut shows: Vec<(Vec<usize>, u32)> = Vec::new();
         for &read in &state.reads {
             let sum = self.steps[read as usize].sum;
@@ -340,7 +342,7 @@ impl<'a> Search<'a> {
             };
             // A subset with the completing transfer is not needed: the read can also come after that transfer.
             let mut open: Vec<usize> =
-                (0..state.transfers.len()).filter(|at| state.transfers[*at].0 != closes).collect();
+                (0..state.transfers.len()).filter(|at| state.transfers[*at].0 != completing).collect();
             match self.breadth {
                 Breadth::All => {}
                 Breadth::FewUnknown(most) if with_all && state.applied_unknown < most => {}
@@ -351,7 +353,9 @@ impl<'a> Search<'a> {
             let found = self.subsets(&transfers, sum.wrapping_sub(held), with_all);
             shows.extend(found.into_iter().map(|chosen| (chosen.into_iter().map(|at| open[at]).collect(), read)));
         }
-        shows.shared_sort_by_key(|(chosen, read)| std::cmp::Reverse((chosen.len(), *read != closes)));
+
+        // Smaller subsets are better, and among equally small ones those for the completing read.
+        shows.shared_sort_by_key(|(chosen, read)| std::cmp::Reverse((chosen.len(), *read != completing)));
         choices.extend(shows.into_iter().map(|(chosen, read)| Choice::Shows(chosen, self.steps[read as usize].sum)));
         choices
     }

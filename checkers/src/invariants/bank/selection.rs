@@ -53,6 +53,8 @@ pub(super) fn all(amounts: &[u128], wanted: u128) -> Selections {
     if amounts.len() > MAX_AMOUNTS {
         return Selections { found: Vec::new(), is_complete: false };
     }
+
+    // Keep the subsets of the right half that a subset of the left half may complete.
     let (left, right) = amounts.split_at(amounts.len() / 2);
     let mut filter = Filter::new(left.len());
     for_each_subset(left, |sum, _| filter.insert(sum));
@@ -63,6 +65,7 @@ pub(super) fn all(amounts: &[u128], wanted: u128) -> Selections {
             of_right.entry(rest).or_default().push(mask << left.len());
         }
     });
+
     let mut masks: Vec<u64> = Vec::new();
     for_each_subset(left, |sum, mask| {
         if masks.len() <= 16 * MAX_SELECTIONS {
@@ -70,19 +73,22 @@ pub(super) fn all(amounts: &[u128], wanted: u128) -> Selections {
         }
     });
     let mut is_complete = masks.len() <= 16 * MAX_SELECTIONS;
+
+    // Smaller subsets come first, so a subset is minimal if it contains none that was kept.
     masks.sort_unstable_by_key(|mask| (mask.count_ones(), *mask));
-    let mut least: Vec<u64> = Vec::new();
+    let mut minimal: Vec<u64> = Vec::new();
     for mask in masks {
-        if least.len() == MAX_SELECTIONS {
+        if minimal.len() == MAX_SELECTIONS {
             is_complete = false;
             break;
         }
-        if least.iter().all(|part| part & mask != *part) {
-            least.push(mask);
+        if minimal.iter().all(|part| part & mask != *part) {
+            minimal.push(mask);
         }
     }
+
     let places = |mask: u64| (0..amounts.len()).filter(move |at| mask >> at & 1 == 1).collect();
-    Selections { found: least.into_iter().map(places).collect(), is_complete }
+    Selections { found: minimal.into_iter().map(places).collect(), is_complete }
 }
 
 /// Visits the sum of each subset, with the subset as a bit mask. Successive subsets differ in one amount (Gray code).

@@ -58,24 +58,26 @@ impl Readers {
     /// Sorts the operations topologically, senders before readers. If there is a cycle, also returns one of its
     /// operations.
     fn in_order(&self) -> (Vec<u32>, Option<u32>) {
-        let mut open: Vec<usize> = self.senders.iter().map(Vec::len).collect();
-        let mut order: Vec<u32> = (0..open.len() as u32).filter(|&row| open[row as usize] == 0).collect();
+        let mut senders_left: Vec<usize> = self.senders.iter().map(Vec::len).collect();
+        let mut order: Vec<u32> =
+            (0..senders_left.len() as u32).filter(|&row| senders_left[row as usize] == 0).collect();
         let mut at = 0;
         while let Some(&row) = order.get(at) {
             at += 1;
             for &reader in &self.of[row as usize] {
-                open[reader as usize] -= 1;
-                if open[reader as usize] == 0 {
+                senders_left[reader as usize] -= 1;
+                if senders_left[reader as usize] == 0 {
                     order.push(reader);
                 }
             }
         }
-        let Some(mut row) = open.iter().position(|open| *open > 0) else { return (order, None) };
+
+        let Some(mut row) = senders_left.iter().position(|left| *left > 0) else { return (order, None) };
         // Each remaining operation polled a message of another remaining one, so a walk from reader to sender ends in a
         // cycle.
-        let mut is_passed = vec![false; open.len()];
+        let mut is_passed = vec![false; senders_left.len()];
         while !std::mem::replace(&mut is_passed[row], true) {
-            let sender = self.senders[row].iter().find(|sender| open[**sender as usize] > 0);
+            let sender = self.senders[row].iter().find(|sender| senders_left[**sender as usize] > 0);
             row = sender.map_or(row, |sender| *sender as usize);
         }
         (order, Some(row as u32))
