@@ -233,18 +233,22 @@ impl<'a> Trials<'a> {
         matches!(self.search(&freed, from).found, Found::NoOrder { .. })
     }
 
+    /// Runs one search, and charges it to the budget of all trials.
     fn search(&mut self, calls: &[Call], from: &[State]) -> Searched {
         // Frees the memory of steps that were memoised in earlier trials.
         if self.budget.bytes.is_some_and(|bytes| self.automaton.bytes() > bytes / 2) {
             self.automaton.forget();
         }
+
         let budget = Budget { configurations: TRIAL.min(self.left), ..*self.budget };
         let searched = search(calls, from, self.automaton, &budget);
+
         // Walking through sixteen calls costs about as much as storing a configuration.
         self.left -= (searched.visited + calls.len() as u64 / 16).min(self.left);
         if self.budget.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
             self.left = 0;
         }
+
         match searched.found {
             Found::Order => {}
             // After a success, all remaining operations are tried again, so earlier inconclusive trials do not count.
@@ -259,12 +263,10 @@ impl<'a> Trials<'a> {
     /// if the search takes too long.
     fn helpers(&mut self, calls: &[Call], proof: &[OperationId]) -> Vec<OperationId> {
         let of_proof = |call: &&Call| proof.contains(&call.operation);
-        let Some(last) = calls.iter().filter(of_proof).max_by_key(|call| call.closed).map(|call| call.operation) else {
-            return Vec::new();
-        };
-        let mut freed =
-            calls_until(calls, calls.iter().filter(of_proof).map(|call| call.closed).max().unwrap_or(NEVER));
-        freed.retain(|call| call.operation != last);
+        let Some(last) = calls.iter().filter(of_proof).max_by_key(|call| call.closed) else { return Vec::new() };
+
+        let mut freed = calls_until(calls, last.closed);
+        freed.retain(|call| call.operation != last.operation);
         freed.iter_mut().for_each(|call| call.must &= proof.contains(&call.operation));
         let initial = [self.automaton.initial()];
         let mut freed = self.automaton.without_unobserved(freed);
@@ -272,6 +274,8 @@ impl<'a> Trials<'a> {
         if searched.found != Found::Order {
             return Vec::new();
         }
+
+        // Keep the free calls that this order used, then drop each one without which an order remains.
         let decided: Vec<OperationId> = searched.decided.iter().map(|&at| freed[at as usize].operation).collect();
         freed.retain(|call| call.must || decided.contains(&call.operation));
         let optional: Vec<OperationId> = freed.iter().filter(|call| !call.must).map(|call| call.operation).collect();

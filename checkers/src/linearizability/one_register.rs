@@ -75,6 +75,7 @@ const GRACE: u32 = if cfg!(test) { 2 } else { 256 };
 const PREFIX_CONFIGURATIONS: u64 = 100_000;
 
 impl RegisterCheck<'_> {
+    /// Tries the methods in the order of their cost.
     fn decide(&self) -> Decision {
         let register = self.register;
         let states = register.values.len();
@@ -83,6 +84,7 @@ impl RegisterCheck<'_> {
             Zones::Illegal(clash) => return self.illegal(clash),
             Zones::Undecided => {}
         }
+
         let accesses = register.accesses.len();
         if accesses < SMALL {
             let short = Budget { configurations: 4 * accesses as u64, ..*self.budget };
@@ -90,9 +92,11 @@ impl RegisterCheck<'_> {
                 return decided;
             }
         }
+
         if self.has_prompt_order() {
             return Decision::Legal;
         }
+
         let separated = match separate(&register.accesses, states) {
             Sources::Separated { accesses, states } => register.with(accesses, &states),
             Sources::None { access, over } => {
@@ -124,9 +128,11 @@ impl RegisterCheck<'_> {
             access.completed = self.history.operation(access.operation).completed().saturating_add(GRACE);
             is_limited |= access.completed != NEVER;
         }
+        // Without such a limit, this would only repeat the full check.
         if !is_limited {
             return false;
         }
+
         let Sources::Separated { accesses, states } = separate(&accesses, self.register.values.len()) else {
             return false;
         };
@@ -134,6 +140,7 @@ impl RegisterCheck<'_> {
         if zones::judge(&prompt.accesses, states.len()) == Zones::Legal {
             return true;
         }
+
         let (calls, mut automaton) = prompt.calls();
         let calls = automaton.without_unobserved(calls);
         let budget = Budget { configurations: 4 * calls.len() as u64, ..*self.budget };
@@ -146,24 +153,30 @@ impl RegisterCheck<'_> {
         let mut completions: Vec<EventPosition> = certain.map(|access| access.completed).collect();
         completions.sort_unstable();
         violation.by = violation.by.min(completions.last().copied().unwrap_or(NEVER));
+
         let configurations = self.budget.configurations.min(PREFIX_CONFIGURATIONS + 16 * completions.len() as u64);
         let budget = &Budget { configurations, ..*self.budget };
+
         // A violation is usually the first, so every other step tries the prefix just before it.
-        let (mut found_in, mut legal, mut is_halving) = (None, 0, false);
-        while let open @ [.., last] =
+        let mut is_halving = false;
+        let mut legal = 0; // The number of completions that are known to have a legal order.
+        let mut found_in = None; // The prefix to which `violation` refers, unless it is the whole register.
+        while let undecided @ [.., last] =
             &completions[legal..completions.partition_point(|&at| at < violation.by).max(legal)]
         {
-            let event = if is_halving { open[open.len() / 2] } else { *last };
+            let event = if is_halving { undecided[undecided.len() / 2] } else { *last };
             let prefix = self.register.until(event);
             match (RegisterCheck { register: &prefix, budget, ..*self }).decide() {
                 Decision::Legal => legal = completions.partition_point(|&at| at <= event),
                 Decision::Illegal(earlier) => {
-                    (violation, found_in) = (Violation { by: earlier.by.min(event), ..earlier }, Some(prefix));
+                    violation = Violation { by: earlier.by.min(event), ..earlier };
+                    found_in = Some(prefix);
                 }
                 Decision::Undecided { .. } => break,
             }
             is_halving = !is_halving;
         }
+
         self.explain(found_in.as_ref().unwrap_or(self.register), &violation)
     }
 

@@ -8,11 +8,13 @@ use crate::words::counted;
 use super::automaton::Effect;
 use super::case::Case;
 
+/// Builds the anomaly of a proof. Proofs of up to three operations may match a pattern with a name of its own.
 pub(super) fn describe(case: &Case<'_>, proof: Vec<OperationId>, sources: Vec<OperationId>) -> Anomaly {
     let words = Words { case };
     let operations: Vec<Operation<'_>> = proof.iter().map(|&id| case.history.operation(id)).collect();
     let effects: Vec<Option<Effect>> = proof.iter().map(|&id| case.effect(id)).collect();
-    let known = match (operations.as_slice(), effects.as_slice()) {
+
+    let pattern = match (operations.as_slice(), effects.as_slice()) {
         ([only], [Some(effect)]) => words.one(*only, *effect),
         ([first, second], [Some(one), Some(other)]) => words.two((*first, *one), (*second, *other)),
         ([first, second, third], [Some(one), Some(other), Some(last)]) => {
@@ -20,7 +22,8 @@ pub(super) fn describe(case: &Case<'_>, proof: Vec<OperationId>, sources: Vec<Op
         }
         _ => None,
     };
-    let (name, sentence) = known.unwrap_or_else(|| words.any(&operations));
+    let (name, sentence) = pattern.unwrap_or_else(|| words.any(&operations));
+
     let mut why = words.order(&operations[..operations.len().min(LISTED)]);
     // The sources of other objects are no writes of a value.
     if effects.iter().any(Option::is_some) {
@@ -74,7 +77,8 @@ impl Words<'_, '_> {
         let did = self.did(operation);
         let writers: Vec<Operation<'_>> =
             (self.case.writers)(value).into_iter().map(|id| self.case.operation(id)).collect();
-        let real = |writer: &&Operation<'_>| writer.outcome() != Outcome::Fail;
+        let may_have_happened = |writer: &&Operation<'_>| writer.outcome() != Outcome::Fail;
+
         if writers.is_empty() {
             let why = if shown == "nil" {
                 "it was never empty".to_owned()
@@ -83,22 +87,25 @@ impl Words<'_, '_> {
             };
             return Some(("garbage-read", format!("{did}, although {why}")));
         }
-        let Some(writer) = writers.iter().find(real) else {
+
+        let Some(writer) = writers.iter().find(may_have_happened) else {
             let message = match writers[..] {
                 [only] => format!("{did}, although its write by client {} failed", only.client()),
                 _ => format!("{did}, although all {} writes of it failed", writers.len()),
             };
             return Some(("aborted-read", message));
         };
-        if writers.iter().filter(real).all(|writer| writer.function() == "cas")
+
+        if writers.iter().filter(may_have_happened).all(|writer| writer.function() == "cas")
             && writer.invoked() < operation.completed()
         {
             let message = format!("{did}, although {shown} could only result from a cycle of cas operations");
             return Some(("circular-values", message));
         }
+
         (writer.invoked() > operation.completed()).then(|| {
             let began = writer.began();
-            let which = if writers.iter().all(|writer| real(&writer)) { "" } else { " that did not fail" };
+            let which = if writers.iter().all(|writer| may_have_happened(&writer)) { "" } else { " that did not fail" };
             let message = format!(
                 "{did}, although the first write of {shown}{which}, by client {}, began only {began}",
                 writer.client()
@@ -110,10 +117,9 @@ impl Words<'_, '_> {
     /// Two operations, the first of which hides the value that the second needs.
     fn two(
         &self,
-        (first, one): (Operation<'_>, Effect),
-        (second, other): (Operation<'_>, Effect),
+        (first, first_effect): (Operation<'_>, Effect),
+        (second, second_effect): (Operation<'_>, Effect),
     ) -> Option<(&'static str, String)> {
-        let known = one.writes().or(one.needs());
         if matches!(second.function(), "acquire" | "release") && first.completed() < second.invoked() {
             let between = match second.function() {
                 "acquire" => "nobody released it in between",
@@ -122,21 +128,24 @@ impl Words<'_, '_> {
             let message = format!("{}, although {} and {between}", self.did(second), had_done(first));
             return Some(("mutual-exclusion", message));
         }
+
+        let known = first_effect.writes().or(first_effect.needs());
         if first.completed() < second.invoked()
-            && let (Some(known), Some(needed)) = (known, other.needs())
+            && let (Some(known), Some(needed)) = (known, second_effect.needs())
             && known != needed
         {
             return Some(("stale-read", format!("{}, although {}", self.did(second), had_done(first))));
         }
+
         let (earlier, later) = if first.completed() < second.completed() { (first, second) } else { (second, first) };
         let message = format!("{}, although {}", self.did(later), had_done(earlier));
-        if let (Effect::Cas(expected, _), Effect::Cas(same, _)) = (one, other)
+        if let (Effect::Cas(expected, _), Effect::Cas(same, _)) = (first_effect, second_effect)
             && expected == same
             && second.function() == "cas"
         {
             return Some(("lost-update", message));
         }
-        let rivals = self.rivals(one, other).or_else(|| self.rivals(other, one))?;
+        let rivals = self.rivals(first_effect, second_effect).or_else(|| self.rivals(second_effect, first_effect))?;
         Some(("lost-update", format!("{message}: {rivals}")))
     }
 
@@ -173,17 +182,20 @@ impl Words<'_, '_> {
     fn any(&self, operations: &[Operation<'_>]) -> (&'static str, String) {
         let last = operations.iter().max_by_key(|operation| operation.completed());
         let last = last.map(|operation| self.did(*operation)).unwrap_or_default();
+
         // Excludes locks with tokens: those may be the cause, too.
-        let all = |function| {
+        let are_all = |function| {
             operations.iter().all(|operation| operation.function() == function && *operation.result() == Value::Nil)
         };
-        let is_about_lock = all("acquire") || all("release");
+        let is_about_lock = are_all("acquire") || are_all("release");
         if operations.len() == 1 {
             let name = if is_about_lock { "mutual-exclusion" } else { "nonlinearizable" };
             return (name, format!("{last}, which no order of the other operations explains"));
         }
+
         if is_about_lock {
-            let (times, other) = (operations.len(), if all("acquire") { "release" } else { "acquire" });
+            let times = operations.len();
+            let other = if are_all("acquire") { "release" } else { "acquire" };
             let message = format!(
                 "{last}, the last of {times} {} operations with fewer than {} between them",
                 operations[0].function(),
@@ -191,6 +203,7 @@ impl Words<'_, '_> {
             );
             return ("mutual-exclusion", message);
         }
+
         let end = operations.iter().map(|operation| operation.completed()).max();
         let others = operations.iter().filter(|operation| Some(operation.completed()) != end);
         let mut list: Vec<String> = others.take(8).map(|operation| format!("#{}", operation.index())).collect();

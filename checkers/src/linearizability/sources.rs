@@ -61,6 +61,7 @@ fn overwriters(accesses: &[Access]) -> Vec<Option<(EventPosition, u32)>> {
         .map(|(at, access)| (access.completed, at as u32))
         .collect();
     certain.sort_unstable();
+
     let mut certain = certain.into_iter().peekable();
     let mut latest: Option<(EventPosition, u32)> = None;
     let mut overwriters = Vec::with_capacity(accesses.len());
@@ -93,6 +94,7 @@ struct Writers {
 
 impl Writers {
     fn new(accesses: &[Access], states: usize) -> Writers {
+        // A counting sort by value. The initial value has one extra write, which comes first and keeps position 0.
         let mut begins = vec![0; states + 1];
         begins[INITIAL as usize + 1] = 1;
         for value in accesses.iter().filter_map(|access| access.effect.writes()) {
@@ -101,10 +103,12 @@ impl Writers {
         for state in 0..states {
             begins[state + 1] += begins[state];
         }
-        let mut next = begins.clone();
+
         let writes = begins[states];
-        let (mut invoked, mut completed) = (vec![0; writes as usize], vec![0; writes as usize]);
+        let mut next = begins.clone();
         next[INITIAL as usize] += 1;
+        let mut invoked = vec![0; writes as usize];
+        let mut completed = vec![0; writes as usize];
         let mut place = vec![NONE; accesses.len()];
         for (at, access) in accesses.iter().enumerate() {
             let Some(value) = access.effect.writes() else { continue };
@@ -114,6 +118,7 @@ impl Writers {
             invoked[here as usize] = u64::from(access.invoked) + 1;
             completed[here as usize] = u64::from(access.completed) + 1;
         }
+
         let united = begins[..states].to_vec();
         Writers {
             begins,
@@ -138,22 +143,27 @@ impl Writers {
         seen_by: EventPosition,
         overwriter: Option<(EventPosition, u32)>,
     ) -> Option<u32> {
+        // Positions are shifted by one, as in `invoked` and `completed`.
         let seen_by = u64::from(seen_by) + 1;
         let alive_at = overwriter.map_or(0, |(invoked, _)| u64::from(invoked) + 1);
-        let (begin, end) = (self.begins[value as usize] as usize, self.begins[value as usize + 1] as usize);
-        let seen = begin + self.invoked[begin..end].partition_point(|&invoked| invoked < seen_by);
-        let source = self.latest_alive(begin, seen, alive_at)?;
+        let begin = self.begins[value as usize] as usize;
+        let end = self.begins[value as usize + 1] as usize;
+        let begun_end = begin + self.invoked[begin..end].partition_point(|&invoked| invoked < seen_by);
+        let source = self.latest_alive(begin, begun_end, alive_at)?;
+
         let united = self.united[value as usize] as usize;
         let mut at = source as usize;
         // The merged part is one source already, so one step into it is enough.
         while at >= united
             && let Some(other) = self.latest_alive(begin, at, alive_at)
         {
-            let (one, other_root) = (root(&mut self.parent, source), root(&mut self.parent, other));
-            self.parent[other_root as usize] = one;
+            let source_root = root(&mut self.parent, source);
+            let other_root = root(&mut self.parent, other);
+            self.parent[other_root as usize] = source_root;
             at = other as usize;
         }
-        self.united[value as usize] = united.max(seen) as u32;
+
+        self.united[value as usize] = united.max(begun_end) as u32;
         Some(root(&mut self.parent, source))
     }
 
@@ -187,33 +197,35 @@ impl Writers {
         // The initial value is the first write of the first value.
         let first = root(&mut self.parent, 0);
         state_of[first as usize] = INITIAL;
-        let mut old = vec![INITIAL];
+        let mut old_states = vec![INITIAL];
         // A value without a writer keeps one state.
         let mut unwritten = vec![NONE; states];
+
         let mut renamed = Vec::with_capacity(accesses.len());
         for (at, access) in accesses.iter().enumerate() {
-            let mut state = |source: u32, value: State| {
+            let mut new_state = |source: u32, value: State| {
                 let place = match source {
                     NONE => &mut unwritten[value as usize],
                     source => &mut state_of[root(&mut self.parent, source) as usize],
                 };
                 if *place == NONE {
-                    *place = old.len() as State;
-                    old.push(value);
+                    *place = old_states.len() as State;
+                    old_states.push(value);
                 }
                 *place
             };
             let effect = match access.effect {
-                Effect::Read(value) => Effect::Read(state(sources[at], value)),
-                Effect::Write(value) => Effect::Write(state(self.place[at], value)),
+                Effect::Read(value) => Effect::Read(new_state(sources[at], value)),
+                Effect::Write(value) => Effect::Write(new_state(self.place[at], value)),
                 Effect::Cas(expected, new) => {
-                    let expected = state(sources[at], expected);
-                    Effect::Cas(expected, state(self.place[at], new))
+                    let expected = new_state(sources[at], expected);
+                    Effect::Cas(expected, new_state(self.place[at], new))
                 }
             };
             renamed.push(Access { effect, ..*access });
         }
-        Sources::Separated { accesses: renamed, states: old }
+
+        Sources::Separated { accesses: renamed, states: old_states }
     }
 }
 

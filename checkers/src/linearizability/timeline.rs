@@ -81,6 +81,7 @@ impl Timeline {
             .map(|(at, call)| (call.closed, at as u32))
             .collect();
         closings.sort();
+
         let mut timeline = Timeline {
             events: Vec::with_capacity(calls.len() + closings.len()),
             members: Vec::with_capacity(calls.len()),
@@ -91,14 +92,17 @@ impl Timeline {
         for &state in from {
             timeline.demand_of(state).writers += 1;
         }
+
+        // Openings and closings are merged by position. A call takes the slot of one that has closed, if there is any.
         let mut closings = closings.into_iter().peekable();
-        let mut free: Vec<u32> = Vec::new();
+        let mut free_slots: Vec<u32> = Vec::new();
         for (at, call) in calls.iter().enumerate() {
             while let Some((position, member)) = closings.next_if(|&(position, _)| position < call.invoked) {
-                free.push(timeline.members[member as usize].slot);
+                free_slots.push(timeline.members[member as usize].slot);
                 timeline.events.push(TimelineEvent { position, member, opens: false });
             }
-            let slot = free.pop().unwrap_or_else(|| {
+
+            let slot = free_slots.pop().unwrap_or_else(|| {
                 timeline.slots += 1;
                 timeline.slots as u32 - 1
             });
@@ -115,6 +119,7 @@ impl Timeline {
             });
             timeline.events.push(TimelineEvent { position: call.invoked, member: at as u32, opens: true });
         }
+
         let closing = |(position, member)| TimelineEvent { position, member, opens: false };
         timeline.events.extend(closings.map(closing));
         timeline

@@ -24,25 +24,32 @@ pub(super) fn contradiction(history: &History, model: &VersionedRegister) -> Opt
     let mut all: Vec<Seen<'_>> =
         answered.filter_map(|one| Some((one, model.observed(Call::of(one, model))?))).collect();
     all.shared_sort_by_key(|(operation, _)| operation.completed());
+
     // For each key, the operations that showed a higher version than all before them.
-    let mut highest: FxHashMap<Option<ValueId>, Vec<Seen<'_>>> = FxHashMap::default();
+    let mut highest_by_key: FxHashMap<Option<ValueId>, Vec<Seen<'_>>> = FxHashMap::default();
     // For each key and version, the change that led to it, or else its first read.
     let mut known: FxHashMap<(Option<ValueId>, i64), Seen<'_>> = FxHashMap::default();
+
     for seen @ (operation, observed) in all {
-        let highest = highest.entry(operation.key_id()).or_default();
+        let highest = highest_by_key.entry(operation.key_id()).or_default();
         let ended = &highest[..highest.partition_point(|(other, _)| other.completed() < operation.invoked())];
+
         let same = known.entry((operation.key_id(), observed.version)).or_insert(seen);
-        if same.0.id() != operation.id() && same.1.is_change && observed.is_change {
+        let (same_operation, same_observed) = &*same;
+        if same_operation.id() != operation.id() && same_observed.is_change && observed.is_change {
             return Some(anomaly("duplicate-version", *same, seen, "only one change can lead to a version"));
         }
-        if same.1.value != observed.value {
+        if same_observed.value != observed.value {
             return Some(anomaly("inconsistent-version", *same, seen, "a version has only one value"));
         }
-        let before = observed.version.saturating_sub(observed.is_change.into());
-        if let Some(&newer) = ended.last().filter(|(_, other)| other.version > before) {
+
+        // A read found its own version, a change the one before it.
+        let found_version = observed.version.saturating_sub(observed.is_change.into());
+        if let Some(&newer) = ended.last().filter(|(_, other)| other.version > found_version) {
             let name = if observed.is_change { "stale-version" } else { "stale-read" };
             return Some(anomaly(name, newer, seen, "that operation had ended before this one began"));
         }
+
         if observed.is_change {
             *same = seen;
         }

@@ -26,8 +26,10 @@ use super::phrases::place;
 /// Looks for values that were taken more often than they had been put in. Returns the one that proves it with the
 /// fewest operations.
 pub(super) fn violation(history: &History, operations: &[OperationId], words: &Words) -> Option<Decision> {
-    let (put, empty) = (history.id_of(&Value::text(words.put)), history.id_of(&Value::text("empty")));
-    // Invocations of puts and completions of takes.
+    let put = history.id_of(&Value::text(words.put));
+    let empty = history.id_of(&Value::text("empty"));
+
+    // Invocations of puts and completions of takes: position, value, whether it is a put, and the operation.
     let mut moments: Vec<(EventPosition, ValueId, bool, OperationId)> = Vec::with_capacity(operations.len());
     for operation in operations.iter().map(|&id| history.operation(id)) {
         if operation.outcome() == Outcome::Fail {
@@ -42,7 +44,8 @@ pub(super) fn violation(history: &History, operations: &[OperationId], words: &W
             moments.push((operation.completed(), operation.result_id(), false, operation.id()));
         }
     }
-    moments.sort_unstable_by_key(|moment| moment.0);
+    moments.sort_unstable_by_key(|&(position, ..)| position);
+
     // The number of puts and takes of each value so far. `fewest` is the shortest violation: its length, the index of
     // its last take, and its value.
     let mut counts: FxHashMap<ValueId, (usize, usize)> = FxHashMap::default();
@@ -55,11 +58,16 @@ pub(super) fn violation(history: &History, operations: &[OperationId], words: &W
             fewest = Some((operations, at, value));
         }
     }
+
     let (count, last, value) = fewest?;
-    let mut proof: Vec<OperationId> =
-        moments[..=last].iter().filter(|moment| moment.1 == value).map(|moment| moment.3).collect();
+    let of_value = moments[..=last].iter().filter(|(_, other, ..)| *other == value);
+    let mut proof: Vec<OperationId> = of_value.map(|&(.., id)| id).collect();
     proof.sort_unstable();
-    let (take, takes) = (history.operation(moments[last].3), count / 2 + 1);
+
+    let (.., last_take) = moments[last];
+    let take = history.operation(last_take);
+    // The shortest violation has exactly one more take than puts.
+    let takes = count / 2 + 1;
     let times = |count: usize| match count {
         1 => "once".to_owned(),
         2 => "twice".to_owned(),

@@ -186,6 +186,7 @@ impl Unmatched {
     }
 }
 
+/// Describes a take of an element that no put, or only a failed one, supplied.
 fn never_put(history: &History, operations: &[OperationId], take: OperationId, words: &Words) -> Violation {
     let take = history.operation(take);
     let value = take.result_id();
@@ -198,6 +199,7 @@ fn never_put(history: &History, operations: &[OperationId], take: OperationId, w
         Some(failed) => format!("the only {} of it, by client {}, failed", words.put, failed.client()),
         None => format!("there had been no {} of it", words.put),
     };
+
     let sentence = format!(
         "client {} {} {} from {} {}, although {why}",
         take.client(),

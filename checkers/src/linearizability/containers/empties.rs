@@ -57,6 +57,7 @@ impl Takers {
             .map(|(at, element)| (element.put_completed, deadline(at)))
             .collect();
         stays.sort_unstable();
+
         let mut deadlines: Vec<EventPosition> = stays.iter().map(|(_, by)| *by).filter(|by| *by != NEVER).collect();
         deadlines.sort_unstable();
         let mut steps: Vec<EventPosition> = invoked.iter().map(|invoked| invoked + 1).collect();
@@ -64,11 +65,12 @@ impl Takers {
         steps.push(0);
         steps.sort_unstable();
         steps.dedup();
-        let balance = steps.iter().map(|step| {
+
+        let balance_at = |step: &EventPosition| {
             let begun = invoked.partition_point(|invoked| invoked < step);
             begun as i32 - deadlines.partition_point(|by| by <= step) as i32
-        });
-        let balance = balance.collect();
+        };
+        let balance = steps.iter().map(balance_at).collect();
         Takers { invoked, stays, steps, balance, counts: true }
     }
 
@@ -91,27 +93,33 @@ impl Takers {
     /// have removed them. Returns `1` for the event at which a period begins, `-1` for the one at which it ends.
     fn blocks(&self) -> Vec<(EventPosition, i32)> {
         let Some(&(first, _)) = self.stays.first() else { return Vec::new() };
+        // Without takes of unknown outcome, the first such element stays forever.
         if self.invoked.is_empty() {
             return vec![(first, 1)];
         }
+
+        // The answer can change only where a put completes or the balance changes.
+        let mut events: Vec<EventPosition> = self.stays.iter().map(|(put, _)| *put).collect();
+        events.extend(self.steps.iter().skip(1).map(|step| step - 1));
+        events.sort_unstable();
+        events.dedup();
+
         let mut tree = RangeTree::new(&self.balance);
-        let mut at: Vec<EventPosition> = self.stays.iter().map(|(put, _)| *put).collect();
-        at.extend(self.steps.iter().skip(1).map(|step| step - 1));
-        at.sort_unstable();
-        at.dedup();
-        let mut put = self.stays.iter().peekable();
+        let mut puts = self.stays.iter().peekable();
         let mut blocks = Vec::new();
-        let mut blocked = false;
-        for event in at {
-            while let Some((_, deadline)) = put.next_if(|(put, _)| *put <= event) {
+        let mut was_blocked = false;
+        for event in events {
+            // For an empty container, each element that is in by now must be gone before its deadline too.
+            while let Some((_, deadline)) = puts.next_if(|(put, _)| *put <= event) {
                 let until = self.steps.partition_point(|step| step < deadline);
                 tree.add(0, until, -1);
             }
+
             let from = self.steps.partition_point(|step| *step <= event + 1) - 1;
-            let now = tree.first_at_most(-1, from, self.steps.len()).is_some();
-            if now != blocked {
-                blocks.push((event, if now { 1 } else { -1 }));
-                blocked = now;
+            let is_blocked = tree.first_at_most(-1, from, self.steps.len()).is_some();
+            if is_blocked != was_blocked {
+                blocks.push((event, if is_blocked { 1 } else { -1 }));
+                was_blocked = is_blocked;
             }
         }
         blocks
@@ -123,6 +131,7 @@ pub(super) fn false_empty(history: &History, elements: &Elements, takers: &Taker
     if elements.empties.is_empty() {
         return None;
     }
+
     let mut changes = takers.blocks();
     for element in elements.elements.iter().filter(|element| !(takers.counts && element.stays())) {
         if let Some(span) = element.certainly_in() {
@@ -131,6 +140,7 @@ pub(super) fn false_empty(history: &History, elements: &Elements, takers: &Taker
     }
     // At the same event, begins come before ends, because no instant lies between them.
     changes.sort_unstable_by_key(|(event, change)| (*event, -change));
+
     // The periods in which the container was never empty, sorted.
     let mut stretches: Vec<(EventPosition, EventPosition)> = Vec::new();
     let mut depth = 0;
@@ -145,6 +155,7 @@ pub(super) fn false_empty(history: &History, elements: &Elements, takers: &Taker
             last.1 = event;
         }
     }
+
     elements.empties.iter().copied().find(|&id| {
         let empty = history.operation(id);
         let after = stretches.partition_point(|(from, _)| *from <= empty.invoked());
@@ -164,17 +175,18 @@ pub(super) fn cover<'a>(
         .filter(|(start, end, _)| *start < to && *end > from)
         .collect();
     spans.sort_unstable_by_key(|(start, ..)| *start);
+
     let mut chain = Vec::new();
     let mut reached = from;
     let mut rest = spans.into_iter().peekable();
     while reached < to {
-        let mut best: Option<(EventPosition, &Element)> = None;
+        let mut farthest: Option<(EventPosition, &Element)> = None;
         while let Some((_, end, element)) = rest.next_if(|(start, ..)| *start <= reached) {
-            if best.is_none_or(|(farthest, _)| end > farthest) {
-                best = Some((end, element));
+            if farthest.is_none_or(|(known_end, _)| end > known_end) {
+                farthest = Some((end, element));
             }
         }
-        let (end, element) = best.filter(|(end, _)| *end > reached)?;
+        let (end, element) = farthest.filter(|(end, _)| *end > reached)?;
         chain.push(element);
         reached = end;
     }
@@ -203,7 +215,10 @@ pub(super) fn violation(
 ) -> Violation {
     let take = history.operation(empty);
     let found = format!("client {} found {} empty {}", take.client(), place(words.container, take), take.ended());
-    let (from, to) = (take.invoked(), take.completed());
+    let from = take.invoked();
+    let to = take.completed();
+
+    // Once a take of unknown outcome has begun, an element without a known take is not certainly in.
     let begun = takers.begun_before(to);
     let chain = cover(elements.elements.iter().filter(|element| begun == 0 || !element.stays()), from, to);
     let (inside, sentence) = match &chain {
@@ -218,7 +233,7 @@ pub(super) fn violation(
             (chain.clone(), sentence)
         }
         None => {
-            let stay: Vec<String> = elements
+            let untaken: Vec<String> = elements
                 .elements
                 .iter()
                 .filter(|element| element.stays())
@@ -228,12 +243,13 @@ pub(super) fn violation(
                 "{found}, although it cannot have been empty: nobody was known to have {} {}, and only {} \
                  of unknown outcome had begun by then",
                 words.taken,
-                list(&stay),
+                list(&untaken),
                 counted(begun, &format!("{} operation", words.take)),
             );
             (elements.elements.iter().collect(), sentence)
         }
     };
+
     let units = std::iter::once(vec![empty]).chain(inside.into_iter().map(Element::operations)).collect();
     Violation { units, name: "false-empty", sentence }
 }

@@ -51,6 +51,7 @@ fn find(history: &History, operations: &[OperationId]) -> Option<(Vec<OperationI
 
 fn violation(history: &History, elements: &Elements) -> Option<Violation> {
     let overtaker = overtakers(&elements.elements);
+    // An element without a known take must be gone before its overtaker is. Only such elements need a deadline.
     let mut deadlines = vec![NEVER; if elements.elements.iter().any(Element::stays) { overtaker.len() } else { 0 }];
     for (at, element) in elements.elements.iter().enumerate() {
         let Some(other) = overtaker[at] else { continue };
@@ -61,12 +62,14 @@ fn violation(history: &History, elements: &Elements) -> Option<Violation> {
             return Some(overtaken(history, element, other));
         }
     }
+
     let takers = Takers::new(history, elements, |at| deadlines[at]);
     if let Some(event) = takers.too_few() {
         let gone = (0..deadlines.len()).filter(|&at| elements.elements[at].stays() && deadlines[at] <= event);
         let pairs = gone.filter_map(|at| Some((&elements.elements[at], &elements.elements[overtaker[at]? as usize])));
         return Some(lost(history, &pairs.collect::<Vec<_>>(), takers.begun_before(event)));
     }
+
     let empty = empties::false_empty(history, elements, &takers)?;
     Some(empties::violation(history, elements, &takers, empty, &QUEUE))
 }

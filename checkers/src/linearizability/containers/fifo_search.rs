@@ -90,24 +90,28 @@ struct Side {
 }
 
 impl Side {
+    /// Gives each operation a slot that no overlapping one has, and lists the open operations at each completion.
     fn new(mut all: Vec<Timed>) -> Side {
         all.sort_unstable_by_key(|operation| operation.completed);
         let mut by_invocation: Vec<u32> = (0..all.len() as u32).collect();
         by_invocation.sort_unstable_by_key(|&at| all[at as usize].invoked);
-        let mut next = by_invocation.into_iter().peekable();
+        let mut not_begun = by_invocation.into_iter().peekable();
+
         let mut side = Side { starts: vec![0], ..Side::default() };
-        let (mut active, mut free): (Vec<u32>, Vec<u32>) = (Vec::new(), Vec::new());
+        let mut active: Vec<u32> = Vec::new();
+        let mut free_slots: Vec<u32> = Vec::new();
         for at in 0..all.len() as u32 {
             let completed = all[at as usize].completed;
-            while let Some(begun) = next.next_if(|&other| all[other as usize].invoked < completed) {
-                all[begun as usize].slot = free.pop().unwrap_or_else(|| {
+            while let Some(begun) = not_begun.next_if(|&other| all[other as usize].invoked < completed) {
+                all[begun as usize].slot = free_slots.pop().unwrap_or_else(|| {
                     side.slots += 1;
                     side.slots as u32 - 1
                 });
                 active.push(begun);
             }
+
             active.retain(|&other| other != at);
-            free.push(all[at as usize].slot);
+            free_slots.push(all[at as usize].slot);
             side.open.extend(&active);
             side.starts.push(side.open.len() as u32);
         }
@@ -250,9 +254,10 @@ impl<'a, S: Slots> Search<'a, S> {
     fn run(mut self) -> SearchEnd {
         let front = |side: &Side| Front { first: 0, done: S::empty(side.slots) };
         let Queue { puts, takes, empties, .. } = self.queue;
-        let (puts, takes, empties) = (front(puts), front(takes), front(empties));
-        let first = Configuration { puts, takes, empties, unknown: 0, optional: 0 };
+        let first =
+            Configuration { puts: front(puts), takes: front(takes), empties: front(empties), unknown: 0, optional: 0 };
         self.left.push(Visit { configuration: first, begun: 0 });
+
         while let Some(mut visit) = self.left.pop() {
             self.place_empties(&mut visit);
             let Configuration { takes, empties, .. } = &visit.configuration;
@@ -261,6 +266,7 @@ impl<'a, S: Slots> Search<'a, S> {
             if closes == NEVER {
                 return SearchEnd::Order;
             }
+
             self.reached = self.reached.max(closes);
             if self.visited.contains(&visit.configuration) {
                 continue;

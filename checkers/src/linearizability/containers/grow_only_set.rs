@@ -50,8 +50,9 @@ const NO_READ: u32 = u32::MAX;
 /// Decides a set. Returns `None` if there are other operations than `add` and `read`, or if an `add` returned whether
 /// it changed the set.
 pub(super) fn decide(history: &History, operations: &[OperationId]) -> Option<Decision> {
-    let named = |name: &str| history.id_of(&Value::text(name));
-    let (add, read) = (named("add"), named("read"));
+    let add = history.id_of(&Value::text("add"));
+    let read = history.id_of(&Value::text("read"));
+
     let mut reads: Vec<(Vec<&Value>, OperationId)> = Vec::new();
     let mut set = GrowOnlySet { history, elements: Vec::new(), by_value: FxHashMap::default() };
     for operation in operations.iter().map(|&id| history.operation(id)) {
@@ -61,12 +62,14 @@ pub(super) fn decide(history: &History, operations: &[OperationId]) -> Option<De
             _ if function == add && !has_no_result(operation) => return None,
             _ if function == add => set.add(operation),
             _ if function != read => return None,
+            // A nil result was not recorded.
             Outcome::Ok if operation.result_id() != ValueId::NIL => {
                 reads.push((elements(operation.result())?, operation.id()));
             }
             _ => {}
         }
     }
+
     Some(match set.violation(&mut reads, operations) {
         None => Decision::Legal,
         Some(violation) => reduce(violation, &[], |_| None),
@@ -181,20 +184,21 @@ impl GrowOnlySet<'_> {
         &self,
         element: &Element,
         later: OperationId,
-        adds: Option<u32>,
+        added_element: Option<u32>,
         groups: &[Vec<OperationId>],
     ) -> Violation {
         let add = self.history.operation(element.first_completed);
         let later = self.history.operation(later);
         let mut operations = vec![add.id(), later.id()];
-        let completed = format!("client {} had added {} {}", add.client(), add.argument(), add.ended());
-        let sentence = match adds {
-            None => format!("{}, although {completed}", self.did_not_read(later, element)),
+
+        let was_added = format!("client {} had added {} {}", add.client(), add.argument(), add.ended());
+        let sentence = match added_element {
+            None => format!("{}, although {was_added}", self.did_not_read(later, element)),
             Some(at) => {
                 let read = groups[self.elements[at as usize].group as usize][0];
                 operations.push(read);
                 format!(
-                    "{}, although it has {}, and {completed}, before client {} began adding {} {}",
+                    "{}, although it has {}, and {was_added}, before client {} began adding {} {}",
                     self.did_not_read(self.history.operation(read), element),
                     later.argument(),
                     later.client(),
@@ -203,17 +207,19 @@ impl GrowOnlySet<'_> {
                 )
             }
         };
+
         let name = if element.group == NO_READ { "lost-element" } else { "stale-read" };
         Violation { units: vec![operations], name, sentence }
     }
 
     /// A read completed before the invocation of an operation that must come first: the addition of one of its
     /// elements, or a smaller read.
-    fn read_too_early(&self, read: Operation<'_>, later: OperationId, adds: Option<u32>) -> Violation {
+    fn read_too_early(&self, read: Operation<'_>, later: OperationId, added_element: Option<u32>) -> Violation {
         let later = self.history.operation(later);
         let units = vec![vec![read.id(), later.id()]];
         let place = place("set", read);
-        if adds.is_some() {
+
+        if added_element.is_some() {
             let sentence = format!(
                 "client {} read {} in {place} {}, although the first add of it, by client {}, began only {}",
                 read.client(),
@@ -224,6 +230,7 @@ impl GrowOnlySet<'_> {
             );
             return Violation { units, name: "read-before-added", sentence };
         }
+
         let sentence = format!(
             "client {} read {} in {place} {}, although client {} had read {} there {}, before that read began {}, and elements are \
              never removed",
@@ -272,9 +279,12 @@ impl GrowOnlySet<'_> {
 
     /// Two reads each of which has an element that the other lacks.
     fn incomparable(&self, smaller: OperationId, larger: OperationId, number: u32, only_larger: u32) -> Violation {
-        let (smaller, larger) = (self.history.operation(smaller), self.history.operation(larger));
+        let smaller = self.history.operation(smaller);
+        let larger = self.history.operation(larger);
+        // An element of an earlier read that the larger one, read `number`, did not stamp.
         let only_smaller = self.elements.iter().find(|element| element.group != NO_READ && element.stamp != number);
         let only_larger = &self.elements[only_larger as usize];
+
         let name_of = |element: &Element| self.history.value(element.value).to_string();
         let sentence = format!(
             "client {} read {} but not {} in {} {}, and client {} read {} but not {} {}: they saw these two added in different orders",
@@ -288,6 +298,7 @@ impl GrowOnlySet<'_> {
             only_smaller.map(name_of).unwrap_or_default(),
             larger.ended(),
         );
+
         let adds = only_smaller.into_iter().chain([only_larger]).map(|element| element.first_invoked);
         Violation { units: vec![adds.chain([smaller.id(), larger.id()]).collect()], name: "long-fork", sentence }
     }

@@ -129,7 +129,8 @@ impl Covered {
 /// Describes a deletion together with the elements that should have been deleted before.
 fn out_of_order(history: &History, smaller: &[Element], element: &Element, words: &Words) -> Violation {
     let from = element.take_invoked.max(element.put_invoked);
-    let before = cover(smaller.iter(), from, element.take_completed).unwrap_or_default();
+    let blockers = cover(smaller.iter(), from, element.take_completed).unwrap_or_default();
+
     let take = history.operation(element.take.unwrap_or(element.put));
     let put = history.operation(element.put);
     let since = if from == element.take_invoked {
@@ -137,8 +138,8 @@ fn out_of_order(history: &History, smaller: &[Element], element: &Element, words
     } else {
         format!("since client {} began {} it {}", put.client(), words.putting, put.began())
     };
-    let reasons: Vec<String> = before.iter().take(3).map(|element| was_in(history, element, words)).collect();
-    let more = if before.len() > 3 { format!("; and {} more", before.len() - 3) } else { String::new() };
+    let reasons: Vec<String> = blockers.iter().take(3).map(|element| was_in(history, element, words)).collect();
+    let more = if blockers.len() > 3 { format!("; and {} more", blockers.len() - 3) } else { String::new() };
     let sentence = format!(
         "client {} {} {} from {} {}, although it always contained a {} element {since}: {}{more}",
         take.client(),
@@ -149,7 +150,8 @@ fn out_of_order(history: &History, smaller: &[Element], element: &Element, words
         if words.take == MIN_FIRST.take { "smaller" } else { "greater" },
         reasons.join("; ")
     );
-    let units = std::iter::once(element).chain(before).map(Element::operations).collect();
+
+    let units = std::iter::once(element).chain(blockers).map(Element::operations).collect();
     Violation { units, name: "priority-violation", sentence }
 }
 

@@ -156,6 +156,7 @@ fn numbers(history: &History, operations: &[OperationId], until: EventPosition) 
     operations.iter().map(number).collect()
 }
 
+/// Describes a minimized violation: by the general search if it is small, otherwise by naming its values.
 fn explain(
     history: &History,
     object: &Object,
@@ -170,25 +171,29 @@ fn explain(
     {
         return anomaly;
     }
-    let last = proof.iter().map(|&id| history.operation(id)).find(|operation| operation.completed() == until);
-    let last = last.map(|last| format!(" up to client {}'s {} {}", last.client(), last.function(), last.ended()));
-    let mut values: Vec<_> = proof.iter().map(|&id| kind(history, id)).collect();
-    values.sort_unstable_by_key(|kind| match kind {
+
+    let last_operation = proof.iter().map(|&id| history.operation(id)).find(|operation| operation.completed() == until);
+    let up_to =
+        last_operation.map(|last| format!(" up to client {}'s {} {}", last.client(), last.function(), last.ended()));
+
+    let mut kinds: Vec<_> = proof.iter().map(|&id| kind(history, id)).collect();
+    kinds.sort_unstable_by_key(|kind| match kind {
         Kind::Put(value) | Kind::Take(value) => value.0,
         Kind::Empty | Kind::Unknown => 0,
     });
     let mut names: Vec<String> = Vec::new();
-    for kind in values {
+    for kind in kinds {
         if let Kind::Put(value) | Kind::Take(value) = kind {
             names.push(history.value(value).to_string());
         }
     }
     names.dedup();
+
     let sentence = format!(
         "no order of the {} operations on {}{} is legal; just before that, one was",
         proof.len(),
         if names.is_empty() { "the queue".to_owned() } else { phrases::list(&names) },
-        last.unwrap_or_default(),
+        up_to.unwrap_or_default(),
     );
     let why = phrases::why(history, proof);
     Anomaly {

@@ -9,12 +9,13 @@ use crate::linearizability::object::Object;
 
 /// Returns one object for each element, or the whole set if a read returned all elements.
 pub(super) fn split(history: &History, set: &Object) -> Vec<Object> {
-    let answered = |operation: &Operation<'_>| {
+    let is_answered_read = |operation: &Operation<'_>| {
         operation.function() == "read" && operation.outcome() == Outcome::Ok && operation.result_id() != ValueId::NIL
     };
-    if set.operations.iter().any(|&id| answered(&history.operation(id))) {
+    if set.operations.iter().any(|&id| is_answered_read(&history.operation(id))) {
         return vec![set.clone()];
     }
+
     let mut elements: Vec<Object> = Vec::new();
     let mut by_value: FxHashMap<ValueId, usize> = FxHashMap::default();
     for &id in &set.operations {

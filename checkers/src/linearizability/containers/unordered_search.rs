@@ -223,13 +223,16 @@ impl Search<'_> {
             }
             return true;
         }
-        let is_free = |&&(_, at): &&(EventPosition, u32)| {
+
+        let is_unused_put = |&&(_, at): &&(EventPosition, u32)| {
             self.bag.operations[at as usize].kind == Kind::Put(value) && !now.done.contains(&at)
         };
-        if let Some(&(_, put)) = self.open.iter().find(is_free) {
+        if let Some(&(_, put)) = self.open.iter().find(is_unused_put) {
             now.done.insert(put);
             return true;
         }
+
+        // Puts of unknown outcome are the last resort, and are used in order of invocation.
         let used = now.puts.get(&value).copied().unwrap_or(0);
         let next = self.bag.optional_puts.get(&value).and_then(|begun| begun.get(used as usize));
         let is_possible = next.is_some_and(|&begun| begun < event.position);

@@ -150,13 +150,14 @@ impl Blocks {
         pieces: &Pieces<'_>,
         chains: &mut FxHashMap<u32, Chain<'a>>,
     ) -> Result<Option<u32>, Violation> {
-        let (mut node, mut from) = (NOTHING, 0);
-        let mut first = NONE;
+        let mut node = NOTHING;
+        let mut from = 0; // The number of bytes of `shown` that `node` stands for.
+        let mut chain_key = NONE; // The text of the initial put, if the string begins with one.
         if pieces.is_prefix_free() && !shown.is_empty() {
             let Some(begins) = pieces.first_piece(shown) else { return Err(Violation::NoPieces { get }) };
-            first = if begins.is_put { begins.text } else { NONE };
+            chain_key = if begins.is_put { begins.text } else { NONE };
             // Strings with the same first piece share their prefix, which need not be split again.
-            if let Some(chain) = chains.get(&first) {
+            if let Some(chain) = chains.get(&chain_key) {
                 let common = if shown.starts_with(chain.shown) {
                     chain.shown.len()
                 } else if chain.shown.starts_with(shown) {
@@ -166,10 +167,12 @@ impl Blocks {
                 };
                 let ends = chain.ends.partition_point(|(end, _)| *end <= common);
                 if let Some(&(end, last)) = ends.checked_sub(1).map(|last| &chain.ends[last]) {
-                    (node, from) = (last, end);
+                    node = last;
+                    from = end;
                 }
             }
         }
+
         let found = match pieces.parse(shown, from) {
             Parse::Unique(found) => found,
             Parse::Ambiguous => return Ok(None),
@@ -179,14 +182,17 @@ impl Blocks {
         if found.iter().any(|(piece, _)| pieces.only(*piece).is_none()) {
             return Ok(None);
         }
+
         let mut ends = Vec::with_capacity(found.len());
         for (piece, end) in found {
             let change = pieces.only(piece).expect("the piece was looked at above");
             node = self.extend(if piece.is_put { NONE } else { node }, change, get)?;
             ends.push((end, node));
         }
+
+        // Only a string that extends the whole chain replaces it.
         if pieces.is_prefix_free() && !shown.is_empty() {
-            let chain = chains.entry(first).or_default();
+            let chain = chains.entry(chain_key).or_default();
             if from == chain.shown.len() {
                 chain.shown = shown;
                 chain.ends.extend(ends);
@@ -200,6 +206,7 @@ impl Blocks {
         let place = self.places[change as usize];
         if place == NONE {
             let fresh = self.nodes.len() as u32;
+            // A string has only one extension, because each tree is a chain.
             if before != NONE {
                 let next = &mut self.nodes[before as usize].next;
                 if *next != NONE {
@@ -212,6 +219,8 @@ impl Blocks {
             self.places[change as usize] = fresh;
             return Ok(fresh);
         }
+
+        // The change has a place already, which this string must agree with.
         let node = &self.nodes[place as usize];
         if node.before == before {
             return Ok(place);

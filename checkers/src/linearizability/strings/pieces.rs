@@ -153,31 +153,38 @@ impl<'a> Pieces<'a> {
 
     /// Splits a string from the position `from`, which earlier pieces reach.
     pub(crate) fn parse(&self, shown: &str, from: usize) -> Parse {
-        let start = if self.puts_nothing { 2 } else { 1 };
+        // The ways to reach the empty string: no change at all, or a put of it.
+        let empty_ways = if self.puts_nothing { 2 } else { 1 };
         if from == shown.len() {
-            return if from == 0 && start > 1 { Parse::Ambiguous } else { Parse::Unique(Vec::new()) };
+            return if from == 0 && empty_ways > 1 { Parse::Ambiguous } else { Parse::Unique(Vec::new()) };
         }
+
+        // Positions are visited from left to right. Their ways are counted only up to two, which means ambiguous.
         let mut next: BTreeMap<usize, Reached> = BTreeMap::new();
         let mut visited: Vec<(usize, Reached)> = Vec::new();
-        let mut here = (from, if from == 0 { start } else { 1 });
+        let mut place = from;
+        let mut ways = if from == 0 { empty_ways } else { 1 };
         loop {
-            let (place, ways) = here;
             for piece in self.at(&shown[place..], place == 0) {
                 // A put overwrites the string, so the ways to reach `place` do not matter.
                 let ways = if piece.is_put { 1 } else { ways };
                 let reached = next.entry(place + self.length(piece)).or_insert(Reached { ways: 0, piece, from: place });
                 reached.ways = (reached.ways + ways).min(2);
             }
-            let Some((place, reached)) = next.pop_first() else { return Parse::Impossible };
-            here = (place, reached.ways);
+
+            let Some((next_place, reached)) = next.pop_first() else { return Parse::Impossible };
+            place = next_place;
+            ways = reached.ways;
             visited.push((place, reached));
             if place == shown.len() {
                 break;
             }
         }
-        if here.1 > 1 {
+        if ways > 1 {
             return Parse::Ambiguous;
         }
+
+        // Follow the only way back from the end.
         let mut pieces = Vec::new();
         let mut back = shown.len();
         for (place, reached) in visited.iter().rev() {

@@ -57,6 +57,7 @@ impl<'a> Prefixes<'a> {
         let nothing = Prefix { from: 0, to: shown.len() as u32, bytes: 0 };
         let states = IndexSet::from_iter([nothing, UNSEEN]);
         let mut prefixes = Prefixes { shown, actions: IndexSet::default(), states, steps: FxHashMap::default() };
+
         let mut calls = Vec::with_capacity(string.changes.len() + string.gets.len());
         for &Change { operation, text, is_put, invoked, completed, must } in &string.changes {
             let action = if is_put { Action::Put(text) } else { Action::Append(text) };
@@ -68,6 +69,7 @@ impl<'a> Prefixes<'a> {
             let class = prefixes.actions.insert_full(Action::Get(place as u32)).0 as Class;
             calls.push(Call { operation, class, invoked, closed: completed, must: true });
         }
+
         calls.sort_unstable_by_key(|call| call.invoked);
         let calls = prefixes.without_unobserved(calls);
         (calls, prefixes)
@@ -102,11 +104,13 @@ impl Automaton for Prefixes<'_> {
         if let Action::Get(shown) = action {
             return self.shows(here, shown).then_some(state);
         }
+
         // The effect of a put does not depend on the state.
-        let place = (if let Action::Put(_) = action { 0 } else { state }, class);
-        if let Some(&next) = self.steps.get(&place) {
+        let memo_key = (if let Action::Put(_) = action { 0 } else { state }, class);
+        if let Some(&next) = self.steps.get(&memo_key) {
             return Some(next);
         }
+
         let next = match action {
             Action::Put(text) => self.extended(self.states[0], text),
             Action::Append(_) if here == UNSEEN => UNSEEN,
@@ -114,7 +118,7 @@ impl Automaton for Prefixes<'_> {
             Action::Get(_) => here,
         };
         let next = self.states.insert_full(next).0 as State;
-        self.steps.insert(place, next);
+        self.steps.insert(memo_key, next);
         Some(next)
     }
 

@@ -72,10 +72,12 @@ impl<'a> Words<'a, '_> {
         self.operation(self.string.changes[at as usize].operation)
     }
 
+    /// A string that cannot be split into pieces: it contains the text of a failed change, or is garbage.
     fn no_pieces(&self, at: u32) -> Description {
         let get = self.get(at);
         let shown = self.string.shown[self.string.gets[at as usize].shown as usize];
         let got = self.got(get);
+
         let failed = self.string.history.operations().find(|operation| {
             let text = super::text_of(operation.argument());
             operation.outcome() == Outcome::Fail
@@ -93,6 +95,7 @@ impl<'a> Words<'a, '_> {
             );
             return ("aborted-read", message, vec![failed.id()]);
         }
+
         if let Some((text, bytes)) = self.pieces.cut_off(shown) {
             let message = format!(
                 "{got}, which lost its beginning: it starts in the middle of {}, after {}",
@@ -101,14 +104,15 @@ impl<'a> Words<'a, '_> {
             );
             return ("garbage-read", message, Vec::new());
         }
+
         let known = self.pieces.known(shown);
-        let where_ = match known {
+        let position = match known {
             0 => "from the beginning".to_owned(),
             1 => "after the first byte".to_owned(),
             known => format!("after the first {known} bytes"),
         };
         let rest = quoted(&shown[known..].chars().take(LONG).collect::<String>());
-        ("garbage-read", format!("{got}, but no put or append explains its contents {where_}: {rest}"), Vec::new())
+        ("garbage-read", format!("{got}, but no put or append explains its contents {position}: {rest}"), Vec::new())
     }
 
     fn repeated_text(&self, get: u32, change: u32) -> Description {
@@ -157,6 +161,7 @@ impl<'a> Words<'a, '_> {
         let (early, late) = if one.completed() < other.invoked() { (one, other) } else { (other, one) };
         let got = self.got(self.operation(get));
         let sources: Vec<OperationId> = suspects.iter().copied().filter(|&id| id != get).collect();
+
         if early.id() == get {
             let message = format!(
                 "{got}, although client {} began {} {} only {}",
@@ -167,6 +172,8 @@ impl<'a> Words<'a, '_> {
             );
             return Some(("future-read", message, sources));
         }
+
+        // The next sentence is about two changes, so neither suspect may be the get.
         if late.id() == get {
             return None;
         }
