@@ -101,17 +101,18 @@ impl Analysis {
                 anomalies.push(anomaly);
             }
         }
+
         let levels = || Level::ALL.into_iter().filter(|level| level.is_transactional());
         let is_ruled_out = |level: &Level| level_results.is_ruled_out(*level);
         let proved: Vec<Level> = levels().filter(|level| level_results.is_proved(*level)).collect();
         let open: Vec<Level> =
             levels().filter(|level| !level_results.is_ruled_out(*level) && !proved.contains(level)).collect();
-        let first = asked.or_else(|| open.first().copied());
+        let reported_level = asked.or_else(|| open.first().copied());
         Analysis {
             ruled_out: Level::ALL.into_iter().filter(is_ruled_out).collect(),
             no_dependency,
             strongest: levels::strongest(&proved),
-            undecided: first.and_then(|level| level_results.undecided(level)),
+            undecided: reported_level.and_then(|level| level_results.undecided(level)),
             anomalies,
             open,
             level_results,
@@ -126,14 +127,17 @@ impl Analysis {
         if self.level_results.is_proved(level) {
             return Verdict::Valid;
         }
-        let breaks =
+
+        // The anomaly that the decision of the level produced is used only if no other one rules the level out.
+        let rules_out_level =
             |anomaly: &&Anomaly| levels::weakest_ruled_out(anomaly.name).iter().any(|weak| level.implies(*weak));
         let decided = self.level_results.anomalies();
         let by_name = self.anomalies.iter().filter(|anomaly| !decided.contains(anomaly));
-        let mut anomalies: Vec<Anomaly> = by_name.filter(breaks).cloned().collect();
+        let mut anomalies: Vec<Anomaly> = by_name.filter(rules_out_level).cloned().collect();
         if anomalies.is_empty() {
             anomalies.extend(self.level_results.anomaly(level).cloned());
         }
+
         if self.no_dependency {
             anomalies.push(Anomaly {
                 name: NO_DEPENDENCY,
@@ -231,6 +235,7 @@ pub(crate) fn has_sequential_schedule(history: &History, initial: Option<&Value>
     schedule::is_found(history, &versions, &inferred.took_effect, shape, &allowance).is_ok_and(|is_found| is_found)
 }
 
+/// Runs the steps of the analysis for the level `asked`, or for all levels.
 fn analysed(
     history: &History,
     workload: Workload,
@@ -247,16 +252,13 @@ fn analysed(
     let micro = match micro::MicroOperations::read(history, workload, initial) {
         Ok(micro) => micro,
         Err(repeated @ TransactionMismatch::Repeated { .. }) => {
-            return Ok(Analysis::new(
-                Vec::new(),
-                false,
-                LevelResults::unknown(Vec::new(), &repeated.to_string()),
-                asked,
-            ));
+            let level_results = LevelResults::unknown(Vec::new(), &repeated.to_string());
+            return Ok(Analysis::new(Vec::new(), false, level_results, asked));
         }
         Err(error) => return Err(error),
     };
     allowance.hold(micro.bytes());
+
     if !allowance.may_begin("the comparison of reads", bytes_of_reads(&micro), ALL) {
         return Ok(out_of_budget(&allowance, asked));
     }
@@ -271,12 +273,14 @@ fn analysed(
         || (threads > 1).then(|| level_results::has_strict_schedule(&explainer, asked, &allowance)),
     );
     allowance.hold(inferred.bytes());
+
     let mut anomalies = std::mem::take(&mut inferred.anomalies);
     if !inferred.is_whole {
         let late = "time ran out while comparing the reads; allow more time";
         let named = level_results::named(anomalies.iter().map(|anomaly| anomaly.name));
         return Ok(Analysis::new(anomalies, false, LevelResults::unknown(named, late), asked));
     }
+
     let mut evidence = level_results::Evidence {
         history,
         micro: &micro,
@@ -296,6 +300,7 @@ fn analysed(
         find_cycles(&explainer, &inferred, options, &mut anomalies, &mut allowance);
         evidence.named = level_results::named(anomalies.iter().map(|anomaly| anomaly.name));
     }
+
     let level_results = level_results::decide(&evidence, asked, &allowance);
     Ok(Analysis::new(anomalies, inferred.dependencies.is_empty(), level_results, asked))
 }
@@ -329,21 +334,23 @@ fn find_cycles(
     let explain::Explainer { history, micro, .. } = *explainer;
     let Inferred { dependencies, took_effect, nodes, .. } = inferred;
     let threads = if history.len() < WORTH_THREADS { 1 } else { allowance.threads_within(300 * micro.kind.len()) };
-    let mut aside = allowance.part(1);
+    let mut cycle_allowance = allowance.part(1);
     let (fractured, cyclic) = parallel::both(
         threads,
         || atomic::find(history, micro, dependencies, explainer, allowance),
-        || cycles::cyclic(history, micro, dependencies, took_effect, *nodes, &mut aside),
+        || cycles::cyclic(history, micro, dependencies, took_effect, *nodes, &mut cycle_allowance),
     );
-    allowance.join(aside);
+    allowance.join(cycle_allowance);
     anomalies.extend(fractured);
+
     let Some(cyclic) = cyclic else { return };
     let mut found = cycles::find(&cyclic, allowance);
     if found.iter().any(|cycle| aborts::needs_unknown_outcome(history, cycle)) {
-        let without = infer(explainer, Unknown::Aborted, options, allowance);
-        aborts::rename(history, micro, &without, &mut found, allowance);
+        let if_aborted = infer(explainer, Unknown::Aborted, options, allowance);
+        aborts::rename(history, micro, &if_aborted, &mut found, allowance);
     }
     anomalies.extend(found.iter().map(|cycle| explainer.cycle(cycle)));
+
     let ruled_out = levels::ruled_out(anomalies.iter().map(|anomaly| anomaly.name));
     let more = shapes::find(&cyclic, &ruled_out, allowance);
     anomalies.extend(more.iter().map(|cycle| explainer.cycle(cycle)));

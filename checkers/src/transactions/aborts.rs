@@ -32,13 +32,14 @@ pub(super) fn needs_unknown_outcome(history: &History, cycle: &Cycle) -> bool {
 pub(super) fn rename(
     history: &History,
     micro: &MicroOperations<'_>,
-    without: &Inferred,
+    if_aborted: &Inferred,
     found: &mut Vec<Cycle>,
     allowance: &mut Allowance,
 ) {
-    let Inferred { dependencies, took_effect, nodes, .. } = without;
+    let Inferred { dependencies, took_effect, nodes, .. } = if_aborted;
     let cyclic = cycles::cyclic(history, micro, dependencies, took_effect, *nodes, allowance);
     let mut certain = cyclic.map_or_else(Vec::new, |cyclic| cycles::find_of_writes(&cyclic, allowance));
+
     for cycle in found.iter_mut().filter(|cycle| needs_unknown_outcome(history, cycle)) {
         if let Some(at) = certain.iter().position(|other| other.name == cycle.name) {
             *cycle = certain.swap_remove(at);
@@ -46,6 +47,7 @@ pub(super) fn rename(
             cycle.name = name;
         }
     }
+
     // Keeps one cycle of each kind.
     let mut known: Vec<&str> = Vec::new();
     found.retain(|cycle| {

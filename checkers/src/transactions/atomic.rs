@@ -41,6 +41,7 @@ enum Source {
     Unknown,
 }
 
+/// Finds non-monotonic and fractured reads.
 pub(super) fn find(
     history: &History,
     micro: &MicroOperations<'_>,
@@ -52,6 +53,7 @@ pub(super) fn find(
     if !allowance.may_begin("the search for fractured reads", 40 * micro.kind.len(), weakest) {
         return Vec::new();
     }
+
     let mut reads = Reads {
         history,
         micro,
@@ -66,7 +68,8 @@ pub(super) fn find(
         other: Vec::new(),
     };
     let is_whole = reads.all(allowance).is_ok();
-    let (mut ordered, mut other) = (std::mem::take(&mut reads.ordered), std::mem::take(&mut reads.other));
+    let mut ordered = std::mem::take(&mut reads.ordered);
+    let mut other = std::mem::take(&mut reads.other);
     let mut anomalies = std::mem::take(&mut reads.found.0);
     if !is_whole {
         allowance.skip(weakest, "time ran out in the search for fractured reads".to_owned());
@@ -75,13 +78,16 @@ pub(super) fn find(
     if ordered.is_empty() && other.is_empty() {
         return anomalies;
     }
+
     // Only ww and wr edges count: not sessions, real time or overwritten reads.
     let is_version = |edge: &&Dependency| matches!(edge.kind, Kind::WriteRead | Kind::WriteWrite);
     let versions: Vec<Dependency> = dependencies.iter().filter(is_version).copied().collect();
-    let monotonic = cycles::seen("non-monotonic-read", history.len(), &versions, &ordered, allowance);
-    let is_monotonic = monotonic.is_none();
+    let non_monotonic = cycles::seen("non-monotonic-read", history.len(), &versions, &ordered, allowance);
+    let is_monotonic = non_monotonic.is_none();
     let explain = |cycle: Cycle| explainer.cycle_seen(&cycle, |step| reads.reader_of(step));
-    anomalies.extend(monotonic.map(explain));
+    anomalies.extend(non_monotonic.map(explain));
+
+    // A non-monotonic read already rules out every level that a fractured read does.
     if is_monotonic && !other.is_empty() {
         ordered.append(&mut other);
         let fractured = cycles::seen("fractured-read", history.len(), &versions, &ordered, allowance);

@@ -158,14 +158,13 @@ impl Commits<'_, '_> {
 
     /// Compares a read with the writes committed before an event.
     fn judge(&mut self, row: u32, at: usize, until: EventPosition) {
-        let (micro, key) = (self.micro, self.micro.key[at]);
+        let history = self.history;
+        let micro = self.micro;
+        let key = micro.key[at];
         let writes = &self.writes[key as usize];
         let before = &writes[..writes.partition_point(|write| write.at < until)];
         let own = self.own_writes(at);
-        let is_unknown = |element: u32| {
-            let writer = micro.writer(key, element).map(|write| micro.row_of(write));
-            writer.is_some_and(|writer| outcome(self.history, writer) == Outcome::Info)
-        };
+
         let (shown, expected): (Vec<u32>, Vec<u32>) = match self.workload {
             Workload::RwRegister => {
                 let last = own.last().copied().or_else(|| before.last().map(|write| write.element));
@@ -179,20 +178,27 @@ impl Commits<'_, '_> {
                 (elements.collect(), committed.chain(own.iter().copied()).collect())
             }
         };
-        // The commit time of a transaction of unknown outcome is unknown.
+
+        // The commit time of a transaction of unknown outcome is unknown, so its writes are not compared.
+        let is_unknown = |element: u32| {
+            let writer = micro.writer(key, element).map(|write| micro.row_of(write));
+            writer.is_some_and(|writer| outcome(history, writer) == Outcome::Info)
+        };
         let mut known =
             shown.iter().copied().filter(|element| own.contains(element) || !is_unknown(*element)).peekable();
         if self.workload == Workload::RwRegister && known.peek().is_none() || known.eq(expected.iter().copied()) {
             return;
         }
+
         let missed = before.iter().rev().find(|write| !shown.contains(&write.element)).map(|write| write.row);
-        let early = shown.iter().filter_map(|&element| micro.writer(key, element)).map(|write| micro.row_of(write));
-        let early =
-            early.filter(|&writer| writer != row).find(|&writer| !before.iter().any(|write| write.row == writer));
-        let explainer = Explainer { history: self.history, micro, workload: self.workload };
-        let (history, name) = (self.history, micro.key_value(key));
+        let writers = shown.iter().filter_map(|&element| micro.writer(key, element)).map(|write| micro.row_of(write));
+        let uncommitted =
+            writers.filter(|&writer| writer != row).find(|&writer| !before.iter().any(|write| write.row == writer));
+
+        let explainer = Explainer { history, micro, workload: self.workload };
+        let name = micro.key_value(key);
         let message = format!("transaction #{} read {} from key {name}", index(history, row), explainer.value_at(at));
-        match (missed, early) {
+        match (missed, uncommitted) {
             (Some(missed), _) => self.found.add("stale-read", &[missed, row], || {
                 format!(
                     "{message}, although #{} had committed a write to it before {}",
@@ -200,10 +206,10 @@ impl Commits<'_, '_> {
                     moment(until, history, row)
                 )
             }),
-            (None, Some(early)) => self.found.add("future-read", &[early, row], || {
+            (None, Some(uncommitted)) => self.found.add("future-read", &[uncommitted, row], || {
                 format!(
                     "{message}, which #{} had not committed before {}",
-                    index(history, early),
+                    index(history, uncommitted),
                     moment(until, history, row)
                 )
             }),

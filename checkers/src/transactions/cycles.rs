@@ -77,20 +77,23 @@ pub(super) fn cyclic(
     if !allowance.may_begin("the search for cycles", bytes, &[Level::ReadUncommitted]) {
         return None;
     }
+
     let (times, nodes) = order::real_time(history, took_effect, nodes);
     // Real-time order implies the order of each process.
     if history.has_real_time() && Graph::new(nodes as usize, &[dependencies, &times]).components().is_empty() {
         return None;
     }
+
     let (sessions, nodes) = order::process(history, took_effect, nodes);
     let graph = Graph::new(nodes as usize, &[dependencies, &times, &sessions]);
-    let parts = graph.components();
-    if parts.is_empty() {
+    let components = graph.components();
+    if components.is_empty() {
         return None;
     }
+
     let writes = |row| micro.of(row).any(|at| micro.kind[at] == micro::Kind::Write);
     let writing = |row| if writes(row) { Writing::Something } else { Writing::Nothing };
-    Some(Cyclic { inside: within(&graph, &parts), writing: (0..micro.rows()).map(writing).collect() })
+    Some(Cyclic { inside: within(&graph, &components), writing: (0..micro.rows()).map(writing).collect() })
 }
 
 /// Returns the shortest cycle of each of Adya's kinds.
@@ -167,7 +170,8 @@ impl Part {
     /// each transaction would take quadratic time to find that out.
     pub(crate) fn without_adjacent(&self) -> Option<Part> {
         let copies = |edge: &Dependency| {
-            let (from, to) = (2 * edge.from, 2 * edge.to);
+            let from = 2 * edge.from;
+            let to = 2 * edge.to;
             let ends = match edge.kind {
                 Kind::ReadWrite => [(from, to + 1); 2],
                 Kind::Onward => [(from, to), (from + 1, to + 1)],
@@ -175,12 +179,14 @@ impl Part {
             };
             ends.map(|(from, to)| Dependency { from, to, ..*edge })
         };
+
         let nodes = 2 * self.original.len();
-        let edges: Vec<Dependency> = self.edges.iter().flat_map(copies).collect();
+        let copied_edges: Vec<Dependency> = self.edges.iter().flat_map(copies).collect();
         let mut component = vec![NONE; nodes];
-        for (at, members) in (0..).zip(Graph::new(nodes, &[&edges]).components()) {
+        for (at, members) in (0..).zip(Graph::new(nodes, &[&copied_edges]).components()) {
             members.into_iter().for_each(|node| component[node as usize] = at);
         }
+
         let is_inside = |edge: Dependency| {
             let [from, to] = [edge.from, edge.to].map(|node| component[node as usize]);
             from != NONE && from == to
@@ -222,7 +228,9 @@ struct Inside {
     edges: Vec<Dependency>,
 }
 
+/// Returns the subgraph of some components, without the edges between them.
 fn within(graph: &Graph, components: &[Vec<u32>]) -> Inside {
+    // For each node: its component and its new number.
     let mut place = vec![(NONE, NONE); graph.nodes()];
     let mut nodes = Vec::new();
     for (component, members) in components.iter().enumerate() {
@@ -231,6 +239,7 @@ fn within(graph: &Graph, components: &[Vec<u32>]) -> Inside {
             nodes.push(node);
         }
     }
+
     let mut edges = Vec::new();
     for &node in &nodes {
         let (component, from) = place[node as usize];

@@ -60,6 +60,7 @@ pub(super) struct Graph {
 
 impl Graph {
     pub(crate) fn new(nodes: usize, edges: &[&[Dependency]]) -> Graph {
+        // A counting sort by source node.
         let mut first = vec![0_u32; nodes + 1];
         let all = || edges.iter().copied().flatten();
         for edge in all() {
@@ -68,13 +69,18 @@ impl Graph {
         for node in 0..nodes {
             first[node + 1] += first[node];
         }
+
         let count = first[nodes] as usize;
         let mut next = first.clone();
-        let (mut to, mut kind, mut key) = (vec![0; count], vec![Kind::Onward; count], vec![0; count]);
+        let mut to = vec![0; count];
+        let mut kind = vec![Kind::Onward; count];
+        let mut key = vec![0; count];
         for edge in all() {
             let at = next[edge.from as usize] as usize;
             next[edge.from as usize] += 1;
-            (to[at], kind[at], key[at]) = (edge.to, edge.kind, edge.key);
+            to[at] = edge.to;
+            kind[at] = edge.kind;
+            key[at] = edge.key;
         }
         Graph { first, to, kind, key }
     }

@@ -31,22 +31,27 @@ impl Explainer<'_, '_> {
             reason: self.reason(step, *reader),
         };
         let edges: Vec<Edge> = cycle.steps.iter().zip(&readers).map(edge).collect();
-        let seers = readers.into_iter().filter(|reader| *reader != NONE).map(OperationId);
+
+        // The proof also needs the transactions whose reads show a step.
+        let observers = readers.into_iter().filter(|reader| *reader != NONE).map(OperationId);
         let lacking = cycle.steps.iter().filter_map(|step| self.read_without(step));
         let lacking = lacking.map(|at| OperationId(self.micro.row_of(at as u32)));
-        let mut proof: Vec<OperationId> = edges.iter().map(|edge| edge.from).chain(seers).chain(lacking).collect();
+        let mut proof: Vec<OperationId> = edges.iter().map(|edge| edge.from).chain(observers).chain(lacking).collect();
         proof.sort_unstable();
         proof.dedup();
-        let reasons: Vec<&str> = edges.iter().map(|edge| edge.reason.as_str()).collect();
-        let last = proof.iter().filter(|id| edges.iter().any(|edge| edge.from == **id));
-        let last = last.map(|id| self.history.operation(*id));
-        let last = last.max_by_key(|operation| (operation.outcome() == Outcome::Ok, operation.completed()));
+
+        // The sentence ends with the transaction of the cycle that completed last, preferably a successful one.
+        let on_cycle = proof.iter().filter(|id| edges.iter().any(|edge| edge.from == **id));
+        let on_cycle = on_cycle.map(|id| self.history.operation(*id));
+        let last = on_cycle.max_by_key(|operation| (operation.outcome() == Outcome::Ok, operation.completed()));
         let last = self.name(last.map_or(cycle.steps[0].from, |operation| operation.id().0));
+        let reasons: Vec<&str> = edges.iter().map(|edge| edge.reason.as_str()).collect();
         let sentence = format!(
             "{} transactions have no possible order: {}; so {last} would come before itself",
             edges.len(),
             reasons.join("; ")
         );
+
         Anomaly {
             name: cycle.name,
             proof,

@@ -260,32 +260,34 @@ pub(super) fn decide(evidence: &Evidence<'_, '_>, asked: Option<Level>, allowanc
         let reason = "a transaction contradicts itself, so its dependencies are unknown";
         level_results.reasons.extend(OPEN_IF_INTERNAL.map(|level| (level, reason.to_owned())));
     }
+
+    // If the order of all versions is known, the cycles have decided everything.
     let Some(orders) = &evidence.inferred.orders else { return level_results };
     let wanted = asked.map_or(DECIDED.to_vec(), |level| levels_to_decide(level, evidence.is_internal));
-    let mut decider = Decider { evidence, allowance, level_results, decisions: Vec::new(), tried: Vec::new() };
-    let left = |decider: &Decider<'_, '_, '_>| -> Vec<Level> {
-        let level_results = &decider.level_results;
-        let is_left = |level: &&Level| !level_results.is_ruled_out(**level) && !level_results.is_proved(**level);
-        wanted.iter().filter(is_left).copied().collect()
-    };
-    let mut remaining = left(&decider);
+    let is_settled = |level: Level| level_results.is_ruled_out(level) || level_results.is_proved(level);
+    let mut remaining: Vec<Level> = wanted.iter().copied().filter(|level| !is_settled(*level)).collect();
     remaining.retain(|level| !(evidence.is_internal && OPEN_IF_INTERNAL.contains(level)));
     if remaining.is_empty() {
-        return decider.level_results;
+        return level_results;
     }
+
     let bytes = bytes_of_versions(evidence.explainer);
     if bytes > allowance.bytes() || allowance.is_late() {
         let reason = format!("ordering the writes needs about {} MB, which exceeds the memory budget", bytes >> 20);
         let reason = if allowance.is_late() { "time ran out; allow more time".to_owned() } else { reason };
-        decider.level_results.reasons.extend(remaining.into_iter().map(|level| (level, reason.clone())));
-        return decider.level_results;
+        level_results.reasons.extend(remaining.into_iter().map(|level| (level, reason.clone())));
+        return level_results;
     }
+
+    // A greedy schedule may prove all levels of registers at once.
+    let mut decider = Decider { evidence, allowance, level_results, decisions: Vec::new(), tried: Vec::new() };
     let took_effect = &evidence.inferred.took_effect;
     let versions = Versions::new(evidence.history, evidence.micro, evidence.workload, took_effect, orders);
     let is_list = evidence.workload == Workload::ListAppend;
     if !is_list && decider.schedule(&versions, &remaining).is_err() {
         return decider.level_results;
     }
+
     let writes: Vec<bool> = (0..evidence.micro.rows())
         .map(|row| evidence.micro.of(row).any(|at| evidence.micro.kind[at] == micro::Kind::Write))
         .collect();
@@ -429,14 +431,14 @@ impl Decider<'_, '_, '_> {
         false
     }
 
-    /// Calls `say` with the known edges for a shape. Returns an error if they need too much memory.
+    /// Calls `run` with the known edges for a shape. Returns an error if they need too much memory.
     fn with_case<T>(
         &self,
         shape: Shape,
         versions: &Versions,
         writes: &[bool],
         allowance: &Allowance,
-        say: impl FnOnce(&Case<'_, '_>, &Allowance) -> T,
+        run: impl FnOnce(&Case<'_, '_>, &Allowance) -> T,
     ) -> Result<T, String> {
         let Evidence { history, micro, inferred, explainer, .. } = *self.evidence;
         let (times, nodes) = match shape.time {
@@ -444,11 +446,13 @@ impl Decider<'_, '_, '_> {
             Time::Sessions => order::process(history, &inferred.took_effect, inferred.nodes),
             Time::Real => order::real_time(history, &inferred.took_effect, inferred.nodes),
         };
+
         // Each edge is stored once as known, once in the graph with its reason, and once at each end.
         let needed = 80 * (inferred.dependencies.len() + times.len());
         if needed as u64 > allowance.bytes() {
             return Err(format!("the dependency graph needs about {} MB; allow more memory", needed >> 20));
         }
+
         let known: Vec<Dependency> = inferred.dependencies.iter().chain(&times).copied().collect();
         let is_guaranteed = |dependency: &&Dependency| {
             matches!(dependency.kind, dependencies::Kind::WriteWrite | dependencies::Kind::ReadWrite)
@@ -459,6 +463,7 @@ impl Decider<'_, '_, '_> {
             Workload::ListAppend => Vec::new(),
             Workload::RwRegister => inferred.dependencies.iter().filter(is_guaranteed).copied().collect(),
         };
+
         let case = Case {
             history,
             versions,
@@ -469,7 +474,7 @@ impl Decider<'_, '_, '_> {
             guaranteed: &guaranteed,
             explainer,
         };
-        Ok(say(&case, &allowance.beside(needed)))
+        Ok(run(&case, &allowance.beside(needed)))
     }
 }
 

@@ -62,6 +62,7 @@ impl<'h> MicroOperations<'h> {
             + self.elements.bytes()
     }
 
+    /// Translates a history to columns. `initial` is the initial value of all registers.
     pub(crate) fn read(
         history: &'h History,
         workload: Workload,
@@ -70,12 +71,14 @@ impl<'h> MicroOperations<'h> {
         let initial = initial.filter(|initial| **initial != Value::Nil);
         // If nothing writes nil, no register ever holds it.
         let has_nil = initial.is_none() || history.operations().any(|operation| writes_nil(history, operation));
+
         let mut all = MicroOperations::with_capacity(history.len(), initial);
         let mut last_on_key = Vec::new();
-        let mut txn = None;
+        // The id of the last function that was accepted as a transaction, which saves comparing names.
+        let mut txn_function = None;
         for operation in history.operations() {
             all.first.push(all.kind.len() as u32);
-            if txn != Some(operation.function_id()) {
+            if txn_function != Some(operation.function_id()) {
                 let is_single = workload == Workload::RwRegister && matches!(operation.function(), "read" | "write");
                 if is_single {
                     all.single(history, operation, has_nil, &mut last_on_key)?;
@@ -85,10 +88,11 @@ impl<'h> MicroOperations<'h> {
                     let function = operation.function().to_owned();
                     return Err(TransactionMismatch::OtherFunction { index: operation.index(), function });
                 }
-                txn = Some(operation.function_id());
+                txn_function = Some(operation.function_id());
             }
             all.transaction(history, operation, workload, has_nil, &mut last_on_key)?;
         }
+
         all.first.push(all.kind.len() as u32);
         all.source = all.sources(workload);
         Ok(all)

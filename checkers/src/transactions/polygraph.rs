@@ -148,19 +148,22 @@ fn explain(case: &Case<'_, '_>, shape: Shape, mut rows: Vec<u32>, allowance: &Al
     if subset.rows.len() > MAX_ROWS {
         return unreduced(rows);
     }
-    let mut is_whole = true;
+
+    // Drop each transaction without which the rest still has no order.
+    let mut is_reduced = true;
     let mut at = subset.rows.len();
     while at > 0 {
         at -= 1;
         if allowance.is_late() {
-            is_whole = false;
+            is_reduced = false;
             break;
         }
-        let less = subset.without(at);
-        if is_contradictory(&less, shape, allowance) {
-            subset = less;
+        let fewer = subset.without(at);
+        if is_contradictory(&fewer, shape, allowance) {
+            subset = fewer;
         }
     }
+
     let problem = subset.problem(shape);
     let mut saturation = Saturation::new(&problem);
     let anomaly = match solve(&mut saturation, allowance) {
@@ -169,7 +172,7 @@ fn explain(case: &Case<'_, '_>, shape: Shape, mut rows: Vec<u32>, allowance: &Al
         }
         _ => alternatives::explain(&problem, case.explainer, &subset.rows, allowance),
     };
-    Anomaly { unreduced: anomaly.unreduced || !is_whole, ..anomaly }
+    Anomaly { unreduced: anomaly.unreduced || !is_reduced, ..anomaly }
 }
 
 /// Adds the transactions that these read from, and those that read from them. Sorted.

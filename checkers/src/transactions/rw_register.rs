@@ -32,6 +32,7 @@ use super::{Found, Inferred, NONE, Options, Unknown, guaranteed, took_effect};
 /// The element of nil.
 const NIL: u32 = 0;
 
+/// Finds the direct anomalies of registers, and the dependencies that follow from their reads.
 pub(super) fn infer(
     history: &History,
     micro: &MicroOperations<'_>,
@@ -39,13 +40,13 @@ pub(super) fn infer(
     options: &Options,
     allowance: &Allowance,
 ) -> Inferred {
-    let writer = rows_of_writes(micro);
-    let took_effect = effective(history, micro, &writer, unknown);
+    let rows = rows_of_writes(micro);
+    let took_effect = effective(history, micro, &rows, unknown);
     let nil_is_written = (0..micro.key_bound() as u32).map(|key| micro.writer(key, NIL).is_some()).collect();
     let mut registers = Registers {
         history,
         micro,
-        row: writer,
+        row: rows,
         took_effect,
         nil_is_written,
         versions: Vec::new(),
@@ -54,6 +55,7 @@ pub(super) fn infer(
         dependencies: Vec::with_capacity(micro.kind.len()),
         nodes: history.len() as u32,
     };
+
     let is_whole = registers.infer(options, allowance).is_ok();
     let Registers { found, dependencies, took_effect, nodes, .. } = registers;
     Inferred { anomalies: found.0, dependencies, took_effect, nodes, orders: Some(Vec::new()), is_whole }
@@ -102,6 +104,7 @@ type Edge = (u32, u32);
 
 impl Registers<'_, '_> {
     fn infer(&mut self, options: &Options, allowance: &Allowance) -> Result<(), Late> {
+        // Without any option, no order between two written versions is known.
         self.number_versions(*options != Options::default());
         for at in (0..self.micro.kind.len()).filter(|&at| self.micro.kind[at] == micro::Kind::Read) {
             self.judge_read(at);
@@ -109,6 +112,7 @@ impl Registers<'_, '_> {
         self.find_garbage_reads();
         self.lost_updates();
         allowance.check_time(0)?;
+
         let mut edges = Vec::new();
         if options.wfr_keys {
             self.writes_follow_reads(&mut edges);
@@ -118,6 +122,7 @@ impl Registers<'_, '_> {
         }
         edges.sort_unstable();
         edges.dedup();
+
         let cyclic = self.cyclic_keys(&edges);
         self.add_dependencies(&edges, &cyclic);
         allowance.check_time(0)
@@ -162,17 +167,24 @@ impl Registers<'_, '_> {
         }
     }
 
+    /// Checks one read, and adds the dependency on its source.
     fn judge_read(&mut self, at: usize) {
-        let (history, micro) = (self.history, self.micro);
-        let (key, element, row) = (micro.key[at], micro.value[at], self.row[at]);
+        let history = self.history;
+        let micro = self.micro;
+        let key = micro.key[at];
+        let element = micro.value[at];
+        let row = self.row[at];
         let message = |what: &str| {
-            let (one, name) = (index(history, row), micro.key_value(key));
-            format!("transaction #{one} read {} from key {name}, {what}", micro.element(element))
+            let reader = index(history, row);
+            let name = micro.key_value(key);
+            format!("transaction #{reader} read {} from key {name}, {what}", micro.element(element))
         };
+
         let before = micro.previous[at];
         if before != NONE && micro.value[before as usize] != element {
             self.found.add("internal", &[row], || message("which differs from what it had read or written before"));
         }
+
         // A read of nil may always have returned the initial value.
         let write = micro.source[at];
         if write == NONE || element == NIL {
@@ -183,6 +195,7 @@ impl Registers<'_, '_> {
         {
             return self.judge_repeated(at, writes);
         }
+
         let writer = self.row[write as usize];
         if writer == row {
             if write as usize > at {
@@ -190,22 +203,23 @@ impl Registers<'_, '_> {
             }
             return;
         }
-        let other = index(history, writer);
+
+        let writer_index = index(history, writer);
         if outcome(history, writer) == Outcome::Fail {
             self.found.add_read("G1a", [row, writer], || {
-                message(&format!("which was written by transaction #{other}, which failed"))
+                message(&format!("which was written by transaction #{writer_index}, which failed"))
             });
             return;
         }
+
         // An intermediate value is not a version, so the read adds no dependency.
         if !micro.is_final(write) {
             self.found.add_read("G1b", [row, writer], || {
-                message(&format!("which transaction #{other} wrote and then overwrote"))
+                message(&format!("which transaction #{writer_index} wrote and then overwrote"))
             });
+            return;
         }
-        if micro.is_final(write) {
-            self.dependencies.push(Dependency { from: writer, to: row, kind: Kind::WriteRead, key });
-        }
+        self.dependencies.push(Dependency { from: writer, to: row, kind: Kind::WriteRead, key });
     }
 
     /// Checks a read of a value that was written several times: reports it if no write is a possible source.
@@ -318,17 +332,21 @@ impl Registers<'_, '_> {
         if edges.is_empty() {
             return cyclic;
         }
+
         let dependency = |(from, to): Edge| Dependency { from, to, kind: Kind::WriteWrite, key: NONE };
-        let mut all: Vec<Dependency> = edges.iter().copied().map(dependency).collect();
+        let mut order: Vec<Dependency> = edges.iter().copied().map(dependency).collect();
         let initial = self.initial();
         for (id, version) in self.versions.iter().enumerate().filter(|(_, version)| version.element != NIL) {
             if initial[version.key as usize] != NONE {
-                all.push(dependency((initial[version.key as usize], id as u32)));
+                order.push(dependency((initial[version.key as usize], id as u32)));
             }
         }
-        for component in Graph::new(self.versions.len(), &[&all]).components() {
+
+        for component in Graph::new(self.versions.len(), &[&order]).components() {
             let key = self.versions[component[0] as usize].key;
             cyclic[key as usize] = true;
+
+            // A component may be large, so only a few versions and readers are shown.
             let name = self.micro.key_value(key);
             let mut rows: Vec<u32> = Vec::new();
             for &id in component.iter().take(8) {
@@ -360,6 +378,7 @@ impl Registers<'_, '_> {
     fn add_dependencies(&mut self, edges: &[Edge], cyclic: &[bool]) {
         let initial = self.initial();
         let versions = &mut self.versions;
+
         // For each version with a known successor: the writers of later versions.
         let mut followers: FxHashMap<u32, Vec<u32>> = FxHashMap::default();
         let written = |version: &&Version| version.element != NIL && version.writer != NONE;
@@ -375,12 +394,14 @@ impl Registers<'_, '_> {
                 followers.entry(nil).or_default().push(writer);
             }
         }
-        for &(one, two) in edges {
-            let writer = versions[two as usize].writer;
+        for &(earlier, later) in edges {
+            let writer = versions[later as usize].writer;
             if writer != NONE {
-                followers.entry(one).or_default().push(writer);
+                followers.entry(earlier).or_default().push(writer);
             }
         }
+
+        // Sorted, so that the order of the map does not decide that of the dependencies.
         let mut followers: Vec<(u32, Vec<u32>)> = followers.into_iter().collect();
         followers.sort_unstable_by_key(|(version, _)| *version);
         for (version, followers) in &mut followers {
@@ -391,6 +412,7 @@ impl Registers<'_, '_> {
             }
             followers.sort_unstable();
             followers.dedup();
+
             let from = version.writer;
             if from != NONE && version.element != NIL {
                 let others = followers.iter().filter(|to| **to != from);

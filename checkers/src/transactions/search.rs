@@ -94,14 +94,13 @@ pub(super) fn shortest(
     allowance: &mut Allowance,
 ) -> Option<Vec<Dependency>> {
     let places = graph.nodes() * STATES;
-    if !allowance.may_begin(
-        &format!("the search for {}", rule.name),
-        16 * places,
-        crate::levels::weakest_ruled_out(rule.name),
-    ) {
+    let task = format!("the search for {}", rule.name);
+    if !allowance.may_begin(&task, 16 * places, crate::levels::weakest_ruled_out(rule.name)) {
         return None;
     }
-    let (reached, by) = (vec![(0, 0); places], vec![(NONE, NONE); places]);
+
+    let reached = vec![(0, 0); places];
+    let by = vec![(NONE, NONE); places];
     let only_reads = match rule.shape {
         Shape::Update => (0..graph.nodes() as u32).map(|node| transaction(node) == Some(Writing::Nothing)).collect(),
         _ => Vec::new(),
@@ -112,6 +111,7 @@ pub(super) fn shortest(
             break;
         }
     }
+
     if search.best.is_none() && search.is_exhausted(allowance) {
         allowance.skip_anomaly(rule.name, search.visits);
     }
@@ -150,19 +150,23 @@ impl Search<'_> {
         })
     }
 
+    /// Searches from `start` along the edges `begins`. Returns false if the whole search is over.
     fn round(&mut self, start: u32, begins: &[u32], allowance: &Allowance) -> bool {
         let graph = self.graph;
         let mut shortest = self.best.as_ref().map_or(u32::MAX, |best| best.len() as u32);
         if shortest <= self.rule.least() {
             return false;
         }
+
         self.round += 1;
         let mut queue = self.begin(start, begins);
-        while let Some((place, far)) = queue.pop_front() {
-            if self.reached[place as usize] != (self.round, far) || far >= shortest {
+        while let Some((place, distance)) = queue.pop_front() {
+            // Skip a place that was reached by a shorter walk since, or that cannot beat the best cycle.
+            if self.reached[place as usize] != (self.round, distance) || distance >= shortest {
                 continue;
             }
-            let (node, state) = (place / STATES as u32, (place % STATES as u32) as State);
+            let node = place / STATES as u32;
+            let state = (place % STATES as u32) as State;
             if node == start {
                 if self.accepts(state)
                     && let Some(steps) = self.walk(start, place)
@@ -172,16 +176,18 @@ impl Search<'_> {
                 }
                 continue;
             }
+
             for edge in graph.edges(node) {
                 self.visits += 1;
                 if self.visits.is_multiple_of(1 << 16) && allowance.is_late() {
                     self.visits = u64::MAX;
                     return false;
                 }
+
                 let kind = graph.kind(edge);
                 let Some(next) = self.step(state, edge, start) else { continue };
                 let to = graph.to(edge) as usize * STATES + next as usize;
-                let length = far + u32::from(kind != Kind::Onward);
+                let length = distance + u32::from(kind != Kind::Onward);
                 if self.reached[to].0 == self.round && self.reached[to].1 <= length {
                     continue;
                 }
@@ -231,15 +237,21 @@ impl Search<'_> {
         self.visits > if self.best.is_some() { SHORTER.min(allowance.visits) } else { allowance.visits }
     }
 
+    /// Returns the state after an edge, or `None` if the rule forbids that edge.
     fn step(&self, state: State, edge: u32, start: u32) -> Option<State> {
-        let (kind, key, to) = (self.graph.kind(edge), self.graph.key(edge), self.graph.to(edge));
+        let kind = self.graph.kind(edge);
+        let key = self.graph.key(edge);
+        let to = self.graph.to(edge);
+
         if self.rule.shape == Shape::Update {
-            let is_one_more = to != start && self.only_reads[to as usize];
-            return if !is_one_more { Some(state) } else { (state & SECOND == 0).then_some(state | SECOND) };
+            let is_read_only = to != start && self.only_reads[to as usize];
+            // `SECOND` records the one read-only transaction that the walk may visit.
+            return if is_read_only { (state & SECOND == 0).then_some(state | SECOND) } else { Some(state) };
         }
         if kind == Kind::Onward {
             return Some(state);
         }
+
         let state = if self.rule.required == Some(kind) { state | HAS_REQUIRED } else { state };
         let is_second = state & SECOND != 0;
         match (self.rule.shape, kind) {
@@ -284,14 +296,18 @@ impl Search<'_> {
             place = from;
         }
         edges.reverse();
+
+        // A path through instants becomes one step between two transactions.
         let mut steps: Vec<Dependency> = Vec::new();
         for (from, edge) in edges {
-            let (to, kind) = (self.graph.to(edge), self.graph.kind(edge));
+            let to = self.graph.to(edge);
+            let kind = self.graph.kind(edge);
             match steps.last_mut() {
                 Some(last) if kind == Kind::Onward => last.to = to,
                 _ => steps.push(Dependency { from, to, kind, key: self.graph.key(edge) }),
             }
         }
+
         let mut nodes: Vec<u32> = steps.iter().map(|step| step.from).collect();
         nodes.sort_unstable();
         nodes.windows(2).all(|pair| pair[0] != pair[1]).then_some(steps)

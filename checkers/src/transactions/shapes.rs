@@ -55,13 +55,14 @@ pub(super) fn find(cyclic: &Cyclic, ruled_out: &[Level], allowance: &mut Allowan
     let mut cycles = Vec::new();
     let rules_out_more =
         |name: &str, ruled_out: &[Level]| weakest_ruled_out(name).iter().any(|level| !ruled_out.contains(level));
+
     for (allowed, rule) in RULES {
         if !rules_out_more(rule.name, &ruled_out) {
             continue;
         }
         for mut cycle in cyclic.shortest(allowed, &[rule], allowance) {
-            let forks = cycle.steps.iter().filter(|step| step.kind == Kind::ReadWrite).count();
-            if rule.shape == Shape::Prefix && forks == 1 {
+            let rw_edges = cycle.steps.iter().filter(|step| step.kind == Kind::ReadWrite).count();
+            if rule.shape == Shape::Prefix && rw_edges == 1 {
                 cycle.name = "non-prefix-read";
             }
             let weakest = weakest_ruled_out(cycle.name);
@@ -69,6 +70,7 @@ pub(super) fn find(cyclic: &Cyclic, ruled_out: &[Level], allowance: &mut Allowan
             cycles.push(cycle);
         }
     }
+
     if rules_out_more(FRACTURED, &ruled_out) {
         cycles.extend(fractured_update(cyclic, allowance));
     }

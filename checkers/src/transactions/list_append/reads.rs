@@ -10,33 +10,40 @@ use super::{Lists, index, outcome};
 impl Lists<'_, '_> {
     /// Checks one read, and adds the dependencies that follow from it.
     pub(crate) fn judge_read(&mut self, row: u32, at: usize) {
-        let id = self.micro.key[at];
+        let key = self.micro.key[at];
         let list = self.micro.lists[self.micro.value[at] as usize];
-        if self.keys[id as usize].is_flawed {
-            self.find_duplicates(row, id, list);
+        if self.keys[key as usize].is_flawed {
+            self.find_duplicates(row, key, list);
         }
-        let (history, micro) = (self.history, self.micro);
+
+        let history = self.history;
+        let micro = self.micro;
         let message = |what: &str| {
-            let (one, name) = (index(history, row), micro.key_value(id));
-            format!("transaction #{one} read {} from key {name}, {what}", listed(list))
+            let reader = index(history, row);
+            let name = micro.key_value(key);
+            format!("transaction #{reader} read {} from key {name}, {what}", listed(list))
         };
-        let own = self.disagrees_with_itself(at, list);
-        if own == Some(true) {
+        let disagrees = self.disagrees_with_itself(at, list);
+        if disagrees == Some(true) {
             self.found.add("internal", &[row], || message("which contradicts what it had read and appended before"));
         }
-        let (last, length) = self.last_of(id, list);
-        self.find_wrong_elements(row, id, list, length, &message);
+
+        let (last, length) = self.last_of(key, list);
+        self.find_wrong_elements(row, key, list, length, &message);
+        // A list that ends with an append of the reader itself adds no dependency.
         if last != NONE && self.writer[last as usize] == row {
             if last as usize > at {
                 self.found.add("future-read", &[row], || message("whose last element it appended only later"));
             }
             return;
         }
+
         if last != NONE {
-            self.read_from(last, row, id, list, &message);
+            self.read_from(last, row, key, list, &message);
         }
-        if own.is_none() && length != usize::MAX {
-            self.precede_next(row, id, length);
+        // Only a read without earlier appends of its own, and with a known position, precedes the next append.
+        if disagrees.is_none() && length != usize::MAX {
+            self.precede_next(row, key, length);
         }
     }
 
@@ -64,6 +71,7 @@ impl Lists<'_, '_> {
         message: &dyn Fn(&str) -> String,
     ) {
         let key = &self.keys[id as usize];
+        // Unless the key is flawed, the list is a prefix of its order, so no element has to be looked up.
         let unwritten = if key.is_flawed {
             list.iter().find(|element| self.write_of(id, *element) == NONE)
         } else {
@@ -72,6 +80,7 @@ impl Lists<'_, '_> {
         if let Some(element) = unwritten {
             self.found.add("garbage-read", &[row], || message(&format!("although nobody appended {element}")));
         }
+
         let failed = if key.is_flawed {
             let writes = list.iter().map(|element| self.write_of(id, element)).filter(|&write| write != NONE);
             writes.map(|write| self.writer[write as usize]).find(|&writer| !self.took_effect[writer as usize])
@@ -141,17 +150,20 @@ impl Lists<'_, '_> {
     /// with earlier appends, and `None` if there were none.
     fn disagrees_with_itself(&self, at: usize, list: List<'_>) -> Option<bool> {
         let micro = self.micro;
-        let mut own = None;
+        let mut disagrees = None;
         let mut items: Option<Vec<Item<'_>>> = None;
         // The number of items before those that the transaction had appended itself.
         let mut before = list.len();
+
+        // Going backwards, each own append must match the next item from the end, and an earlier read all that remain.
         let mut earlier = micro.previous[at];
         while earlier != NONE {
             if micro.kind[earlier as usize] == micro::Kind::Read {
                 let known = micro.lists[micro.value[earlier as usize] as usize];
-                let is_it = known.len() == before && list.starts_with(known);
-                return if is_it { own } else { Some(true) };
+                let is_unchanged = known.len() == before && list.starts_with(known);
+                return if is_unchanged { disagrees } else { Some(true) };
             }
+
             if before == 0 {
                 return Some(true);
             }
@@ -160,9 +172,9 @@ impl Lists<'_, '_> {
             if micro.elements.find_item(last).is_none_or(|element| element.0 != micro.value[earlier as usize]) {
                 return Some(true);
             }
-            own = Some(false);
+            disagrees = Some(false);
             earlier = micro.previous[earlier as usize];
         }
-        own
+        disagrees
     }
 }

@@ -40,9 +40,10 @@ pub(super) fn explain(
     allowance: &Allowance,
 ) -> Anomaly {
     let mut search = Alternatives { problem, allowance, tried: 0 };
-    let Some(all) = (1..=DEEPEST).find_map(|depth| search.contradictory(&[], depth)) else {
+    let Some(cases) = (1..=DEEPEST).find_map(|depth| search.contradictory(&[], depth)) else {
         return unreduced(original.to_vec());
     };
+
     let name = |row: u32| match row {
         INITIAL => "the initial state".to_owned(),
         row => explainer.name(original[row as usize]),
@@ -56,10 +57,11 @@ pub(super) fn explain(
             format!("{} read key {} from {}", name(read.row), explainer.key(read.key), name(source))
         }
     };
+
     let mut conditions = Vec::new();
     let mut names = Vec::new();
     let mut anomaly = Anomaly { proof: original.iter().copied().map(OperationId).collect(), ..Anomaly::default() };
-    for choices in &all {
+    for choices in &cases {
         let (saturation, end) = search.after(choices);
         let End::Contradiction(contradiction) = end else { return unreduced(original.to_vec()) };
         let found = Proof::new(&saturation, &contradiction).explain(explainer, original);
@@ -72,6 +74,7 @@ pub(super) fn explain(
             anomaly.edges = found.edges;
         }
     }
+
     anomaly.sentence = format!("{}: each of these cases contradicts what was read", conditions.join(", or "));
     anomaly.name = if names.iter().all(|name| *name == names[0]) { names[0] } else { NO_ORDER };
     anomaly

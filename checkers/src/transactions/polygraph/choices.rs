@@ -140,10 +140,15 @@ impl<'a, 's> Choices<'a, 's> {
             .earlier(key, one, other)
     }
 
+    /// Adds the variables of an ambiguous read, and the edges that follow from each of its possible sources.
     fn add_read(&mut self, at: usize, allowance: &Allowance) -> Result<(), String> {
-        let (saturation, shape) = (self.saturation, self.saturation.problem.shape);
-        let (ambiguous, versions) = (&saturation.ambiguous[at], saturation.problem.versions);
+        let saturation = self.saturation;
+        let shape = saturation.problem.shape;
+        let versions = saturation.problem.versions;
+        let ambiguous = &saturation.ambiguous[at];
         let read = versions.reads()[ambiguous.read as usize];
+
+        // Exactly one candidate is the source.
         let first = self.solver.variables();
         self.sources.insert(ambiguous.read, first);
         for _ in &ambiguous.candidates {
@@ -158,6 +163,7 @@ impl<'a, 's> Choices<'a, 's> {
                 self.solver.clause(&[!one, !other]);
             }
         }
+
         for (&literal, &source) in literals.iter().zip(&ambiguous.candidates) {
             self.fit(allowance, 0)?;
             if source != INITIAL {
@@ -166,11 +172,14 @@ impl<'a, 's> Choices<'a, 's> {
             if !saturation.is_edge(read.row) {
                 continue;
             }
+
+            // The reader comes before each writer that is later than its source.
             for &other in &versions.keys[read.key as usize].writers {
                 if other == source || other == read.row {
                     continue;
                 }
-                let (from, to) = (shape.begin(read.row), shape.commit(other));
+                let from = shape.begin(read.row);
+                let to = shape.commit(other);
                 if self.reach.leads(from, to) {
                     continue;
                 }
@@ -178,6 +187,7 @@ impl<'a, 's> Choices<'a, 's> {
                     Earlier::Known(true) => self.solver.edge(literal, from, to),
                     Earlier::Known(false) => {}
                     Earlier::If(order) => {
+                        // An edge depends on a single literal, so a new variable stands for both conditions.
                         let both = Literal::new(self.solver.variable(Some(false)), true);
                         self.solver.edge(both, from, to);
                         self.solver.clause(&[!literal, !order, both]);
@@ -308,27 +318,32 @@ impl Check<'_, '_> {
         if chosen.iter().flatten().all(|(literal, _)| literal.is_none()) {
             return Ok(Vec::new());
         }
+
+        // Saturate again, with the chosen sources as known edges.
         let versions = problem.versions.with_sources(|read| chosen[read].map_or(INITIAL, |(_, source)| source));
         let repeated = problem.versions.reads().iter().zip(&chosen).filter(|(read, _)| read.is_repeated);
-        let fixed: Vec<Dependency> = repeated
+        let chosen_edges: Vec<Dependency> = repeated
             .filter_map(|(read, chosen)| Some((read, (*chosen)?.1)))
             .filter(|(_, source)| *source != INITIAL)
             .map(|(read, from)| Dependency { from, to: read.row, kind: Kind::WriteRead, key: read.key })
             .collect();
-        let known = [problem.known, &fixed].concat();
-        let fixed = Problem { versions: &versions, known: &known, ..*problem };
-        let mut saturation = Saturation::new(&fixed);
+        let known = [problem.known, &chosen_edges].concat();
+        let with_choices = Problem { versions: &versions, known: &known, ..*problem };
+        let mut saturation = Saturation::new(&with_choices);
         let contradiction = match saturation.run(allowance) {
             End::Contradiction(contradiction) => contradiction,
             End::Fixpoint => return Ok(Vec::new()),
             End::GaveUp(_) => return Err(Late),
         };
+
+        // Blame the choices of the transactions in the proof, or all choices if those made none.
         let rows = Proof::new(&saturation, &contradiction).rows();
-        let all = || versions.reads().iter().zip(&chosen).filter_map(|(read, chosen)| Some((read.row, (*chosen)?.0?)));
+        let literals =
+            || versions.reads().iter().zip(&chosen).filter_map(|(read, chosen)| Some((read.row, (*chosen)?.0?)));
         let mut wrong: Vec<Literal> =
-            all().filter(|(row, _)| rows.binary_search(row).is_ok()).map(|(_, literal)| literal).collect();
+            literals().filter(|(row, _)| rows.binary_search(row).is_ok()).map(|(_, literal)| literal).collect();
         if wrong.is_empty() {
-            wrong = all().map(|(_, literal)| literal).collect();
+            wrong = literals().map(|(_, literal)| literal).collect();
         }
         Ok(vec![wrong])
     }

@@ -72,6 +72,7 @@ impl<'p, 's> Proof<'p, 's> {
         antecedents.rows.into_iter().collect()
     }
 
+    /// Turns a path of edges into steps between transactions.
     fn steps(&self, edges: &[u32]) -> Vec<Step> {
         let saturation = self.saturation;
         let problem = saturation.problem;
@@ -82,10 +83,13 @@ impl<'p, 's> Proof<'p, 's> {
             Reason::Source(_) => Kind::WriteRead,
             Reason::Within => Kind::Onward,
         };
+
+        // A step through fans or instants has several edges. `open` holds its transaction and first reason.
         let mut steps: Vec<Step> = Vec::new();
         let mut open: Option<(u32, Reason)> = None;
         for &edge in edges {
-            let ((from, to), reason) = (saturation.edges[edge as usize], saturation.reasons[edge as usize]);
+            let (from, to) = saturation.edges[edge as usize];
+            let reason = saturation.reasons[edge as usize];
             if reason == Reason::Within {
                 continue;
             }
@@ -113,31 +117,34 @@ impl<'p, 's> Proof<'p, 's> {
     /// Returns a shortest path that uses only the edges in `..path.by`.
     fn shortest_path(&self, path: Path) -> Vec<u32> {
         let edges = &self.saturation.edges[..path.by as usize];
-        let mut out: FxHashMap<u32, Vec<u32>> = FxHashMap::default();
+        let mut outgoing: FxHashMap<u32, Vec<u32>> = FxHashMap::default();
         for (at, (from, _)) in (0..).zip(edges) {
-            out.entry(*from).or_default().push(at);
+            outgoing.entry(*from).or_default().push(at);
         }
-        let mut by: FxHashMap<u32, u32> = FxHashMap::from_iter([(path.from, NONE)]);
+
+        let mut reached_by: FxHashMap<u32, u32> = FxHashMap::from_iter([(path.from, NONE)]);
         let mut queue = VecDeque::from([path.from]);
         while let Some(node) = queue.pop_front() {
             if node == path.to {
                 break;
             }
-            for &edge in out.get(&node).map_or(&[][..], Vec::as_slice) {
+            for &edge in outgoing.get(&node).map_or(&[][..], Vec::as_slice) {
                 let to = edges[edge as usize].1;
-                if let Entry::Vacant(place) = by.entry(to) {
+                if let Entry::Vacant(place) = reached_by.entry(to) {
                     place.insert(edge);
                     queue.push_back(to);
                 }
             }
         }
-        let (mut path, mut node) = (Vec::new(), path.to);
-        while let Some(&edge) = by.get(&node).filter(|edge| **edge != NONE) {
-            path.push(edge);
+
+        let mut node = path.to;
+        let mut found = Vec::new();
+        while let Some(&edge) = reached_by.get(&node).filter(|edge| **edge != NONE) {
+            found.push(edge);
             node = edges[edge as usize].0;
         }
-        path.reverse();
-        path
+        found.reverse();
+        found
     }
 }
 

@@ -46,11 +46,13 @@ impl Adjacency {
     }
 
     fn new(nodes: usize, edges: impl Iterator<Item = (u32, u32)> + Clone) -> Adjacency {
+        // A counting sort by the first node of each pair.
         let mut first = vec![0_u32; nodes + 1];
         edges.clone().for_each(|(from, _)| first[from as usize + 1] += 1);
         for node in 0..nodes {
             first[node + 1] += first[node];
         }
+
         let mut next = first.clone();
         let mut others = vec![0; first[nodes] as usize];
         for (from, to) in edges {
@@ -105,6 +107,7 @@ impl Reach {
     pub(crate) fn new(order: &[u32], edges: &[(u32, u32)], allowance: &Allowance) -> Result<Reach, Failure> {
         let into = Adjacency::into(order.len(), edges);
         let out = Adjacency::out(order.len(), edges);
+        // Only a node with a successor that has outgoing edges belongs to a chain.
         let leads_on: Vec<bool> = (0..order.len() as u32)
             .map(|node| out.of_node(node).iter().any(|&next| !out.of_node(next).is_empty()))
             .collect();
@@ -112,8 +115,10 @@ impl Reach {
         for (at, &node) in (0..).zip(order) {
             place[node as usize] = at;
         }
-        let most = Bits::bytes(order.len()).min(allowance.bytes());
-        let rows = match Chains::new(order, &into, &leads_on, most, allowance)? {
+
+        // Chains are used unless they need more memory than bits.
+        let max_bytes = Bits::bytes(order.len()).min(allowance.bytes());
+        let rows = match Chains::new(order, &into, &leads_on, max_bytes, allowance)? {
             Some(chains) => Rows::Chains(chains),
             None if Bits::bytes(order.len()) > allowance.bytes() => {
                 return Err(Failure::Memory(allowance.bytes()));
@@ -196,48 +201,55 @@ impl Chains {
         let nodes = order.len();
         let mut place = vec![(NONE, 0_u32); nodes];
         // For each node: the start and the length of its row. The length is the number of chains at that time.
-        let mut row: Vec<(usize, usize)> = vec![(0, 0); nodes];
+        let mut row_spans: Vec<(usize, usize)> = vec![(0, 0); nodes];
         let mut rows: Vec<u32> = Vec::new();
-        let mut lengths: Vec<u32> = Vec::new();
-        let mut own: Vec<u32> = Vec::new();
+        let mut chain_lengths: Vec<u32> = Vec::new();
+        let mut own: Vec<u32> = Vec::new(); // The row of the current node.
+
         for (at, &node) in order.iter().enumerate() {
             if at.is_multiple_of(256) && allowance.is_late() {
                 return Err(Late);
             }
+
             own.clear();
-            own.resize(lengths.len(), 0);
+            own.resize(chain_lengths.len(), 0);
             for &from in into.of_node(node) {
                 let (chain, before) = place[from as usize];
                 // A predecessor that is in the row already has contributed all nodes before it.
                 if chain == NONE || own[chain as usize] <= before {
-                    let (begin, length) = row[from as usize];
+                    let (begin, length) = row_spans[from as usize];
                     own.iter_mut().zip(&rows[begin..begin + length]).for_each(|(own, row)| *own = (*own).max(*row));
                 }
             }
+
             if leads_on[node as usize] {
                 // Appends the node to a chain whose end leads to it, or starts a new one.
-                let chain = (0..lengths.len()).find(|&chain| own[chain] == lengths[chain]).unwrap_or_else(|| {
-                    lengths.push(0);
-                    own.push(0);
-                    lengths.len() - 1
-                });
-                place[node as usize] = (chain as u32, lengths[chain]);
-                lengths[chain] += 1;
-                own[chain] = lengths[chain];
+                let chain =
+                    (0..chain_lengths.len()).find(|&chain| own[chain] == chain_lengths[chain]).unwrap_or_else(|| {
+                        chain_lengths.push(0);
+                        own.push(0);
+                        chain_lengths.len() - 1
+                    });
+                place[node as usize] = (chain as u32, chain_lengths[chain]);
+                chain_lengths[chain] += 1;
+                own[chain] = chain_lengths[chain];
             }
-            row[node as usize] = (rows.len(), own.len());
+
+            row_spans[node as usize] = (rows.len(), own.len());
             rows.extend(&own);
             // The rows while they grow, and the final ones of equal length.
-            if (nodes * lengths.len()) as u64 * 12 > bytes {
+            if (nodes * chain_lengths.len()) as u64 * 12 > bytes {
                 return Ok(None);
             }
         }
-        let count = lengths.len();
-        let mut whole = vec![0; nodes * count];
-        for (node, &(begin, length)) in row.iter().enumerate() {
-            whole[node * count..node * count + length].copy_from_slice(&rows[begin..begin + length]);
+
+        // Pad all rows to the final number of chains.
+        let count = chain_lengths.len();
+        let mut padded = vec![0; nodes * count];
+        for (node, &(begin, length)) in row_spans.iter().enumerate() {
+            padded[node * count..node * count + length].copy_from_slice(&rows[begin..begin + length]);
         }
-        Ok(Some(Chains { place, count, rows: whole }))
+        Ok(Some(Chains { place, count, rows: padded }))
     }
 
     fn leads(&self, from: u32, to: u32) -> bool {
@@ -278,12 +290,14 @@ impl Bits {
     }
 
     fn new(order: &[u32], place: &[u32], into: &Adjacency, allowance: &Allowance) -> Result<Bits, Late> {
+        // The rows form a triangle: only earlier positions can lead to a node.
         let mut begin = Vec::with_capacity(order.len() + 1);
         let mut length = 0;
         for at in 0..order.len() {
             begin.push(length);
             length += at / 64 + 1;
         }
+
         let mut bits = vec![0_u64; length];
         for (at, &node) in order.iter().enumerate() {
             if at.is_multiple_of(256) && allowance.is_late() {

@@ -94,8 +94,9 @@ impl From<Failure> for End {
 
 impl<'a> Saturation<'a> {
     pub(crate) fn new(problem: &'a Problem<'a>) -> Saturation<'a> {
-        let (shape, versions) = (problem.shape, problem.versions);
-        let mut all = Saturation {
+        let shape = problem.shape;
+        let versions = problem.versions;
+        let mut saturation = Saturation {
             problem,
             edges: Vec::with_capacity(problem.known.len() + versions.rows as usize),
             reasons: Vec::with_capacity(problem.known.len() + versions.rows as usize),
@@ -108,32 +109,34 @@ impl<'a> Saturation<'a> {
             assumed: Vec::new(),
             reach: None,
         };
+
         if shape.layout != Layout::One {
-            (0..versions.rows).for_each(|row| all.add(shape.begin(row), shape.commit(row), Reason::Within));
+            (0..versions.rows).for_each(|row| saturation.add(shape.begin(row), shape.commit(row), Reason::Within));
         }
         for (at, known) in (0..).zip(problem.known) {
             let edge = shape.edge(known, versions.rows, problem.instants, |row| problem.writes[row as usize]);
             if known.kind == Kind::WriteRead {
-                shape.read(known.from, known.to).for_each(|(from, to)| all.add(from, to, Reason::Known(at)));
+                shape.read(known.from, known.to).for_each(|(from, to)| saturation.add(from, to, Reason::Known(at)));
             } else if let Some((from, to)) = edge {
-                all.add(from, to, Reason::Known(at));
+                saturation.add(from, to, Reason::Known(at));
             }
         }
+
         for (at, read) in (0..).zip(versions.reads()) {
             let source = versions.source(read).filter(|_| !read.is_repeated);
-            all.sources.push(source);
+            saturation.sources.push(source);
             match source {
                 Some(source) => {
-                    let slot = all.slot(source, read.key);
-                    all.readers[slot].push(read.row);
+                    let slot = saturation.slot(source, read.key);
+                    saturation.readers[slot].push(read.row);
                 }
                 None => {
                     let candidates = versions.candidates(read).to_vec();
-                    all.ambiguous.push(Ambiguous { read: at, candidates, excluded: Vec::new() });
+                    saturation.ambiguous.push(Ambiguous { read: at, candidates, excluded: Vec::new() });
                 }
             }
         }
-        all
+        saturation
     }
 
     /// The number of nodes of the graph.
@@ -309,10 +312,14 @@ impl<'a> Saturation<'a> {
         let shape = self.problem.shape;
         let id = self.orders.len() as u32;
         let before = self.edges.len();
-        let (from, to) = (shape.commit(order.first), shape.overwrites(order.second));
+
+        let from = shape.commit(order.first);
+        let to = shape.overwrites(order.second);
         if !reach.leads(from, to) {
             self.add(from, to, Reason::Forced { order: id, reader: NONE });
         }
+
+        // The readers of the earlier version come before the second writer.
         let slot = self.slot(order.first, order.key);
         let to = shape.commit(order.second);
         for at in 0..self.readers[slot].len() {
@@ -321,6 +328,8 @@ impl<'a> Saturation<'a> {
                 self.add(shape.begin(reader), to, Reason::Forced { order: id, reader });
             }
         }
+
+        // An order is recorded only as the reason of new edges.
         if self.edges.len() > before {
             self.orders.push(order);
         }

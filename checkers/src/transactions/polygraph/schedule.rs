@@ -185,6 +185,8 @@ impl<'a> Schedule<'a> {
             guessed: FxHashMap::default(),
             undone: 0,
         };
+
+        // A counting sort of the readers by version.
         for read in versions.reads() {
             let slot = versions.source(read).map_or(NONE, |source| number(versions, source, read.key) as u32);
             schedule.slots.push(slot);
@@ -201,9 +203,11 @@ impl<'a> Schedule<'a> {
             schedule.readers[next[slot as usize] as usize] = read.row;
             next[slot as usize] += 1;
         }
+
         if time == Time::Real {
             schedule.bound_times(took_effect);
         }
+        // Real time implies the order of each session, unless events tie.
         if time == Time::Sessions || time == Time::Real && history.has_ties() {
             schedule.before = sessions(history, took_effect);
         }
@@ -278,28 +282,32 @@ impl<'a> Schedule<'a> {
         if goal == Goal::Commit && !is_serial && !is_begun {
             return Ok(Some(Wait { row, goal: Goal::Begin, reason: Reason::Certain }));
         }
-        let guessed = self.guessed.get(&row).into_iter().flatten();
-        if let Some(&first) = guessed.into_iter().find(|first| !self.state[**first as usize].committed) {
+
+        let mut guessed = self.guessed.get(&row).into_iter().flatten();
+        if let Some(&first) = guessed.find(|first| !self.state[**first as usize].committed) {
             let reason = Reason::Guess(Turn { first, then: row });
             return Ok(Some(Wait { row: first, goal: Goal::Commit, reason }));
         }
+
         if goal == Goal::Commit || is_serial {
             let begin = self.forced.partition_point(|&(later, _)| later < row);
-            let forced = self.forced[begin..].iter().take_while(|(later, _)| *later == row);
-            if let Some(&(_, other)) = forced.into_iter().find(|(_, other)| !self.state[*other as usize].committed) {
+            let mut forced = self.forced[begin..].iter().take_while(|(later, _)| *later == row);
+            if let Some(&(_, other)) = forced.find(|(_, other)| !self.state[*other as usize].committed) {
                 return Ok(Some(Wait::for_commit(other)));
             }
-            let goal = if is_serial { Goal::Commit } else { Goal::Begin };
+
+            let reader_goal = if is_serial { Goal::Commit } else { Goal::Begin };
             for &key in self.versions.writes_of(row) {
                 if let Some(reader) = self.pending_reader(row, key) {
                     let reason = Reason::Overwrites(Turn { first: row, then: self.current[key as usize] });
-                    return Ok(Some(Wait { row: reader, goal, reason }));
+                    return Ok(Some(Wait { row: reader, goal: reader_goal, reason }));
                 }
                 if let Some(other) = self.earlier_writer(row, key) {
                     return Ok(Some(Wait::for_commit(other)));
                 }
             }
         }
+
         // Checked last, because the versions that it reads must still be current when it begins.
         Ok(if is_begun { None } else { self.begin_waits_for(row)?.map(Wait::for_commit) })
     }
@@ -356,8 +364,8 @@ impl<'a> Schedule<'a> {
         left.map(|&(_, other)| other).find(|&other| other != row && !self.state[other as usize].committed)
     }
 
+    /// Lets a transaction begin or commit, and records what is needed to undo that.
     fn advance(&mut self, row: u32, goal: Goal, (due, now): (u32, u32)) {
-        let is_serial = self.kind == Kind::Serial;
         if !self.state[row as usize].begun {
             self.started[row as usize] = self.steps.len() as u32;
         }
@@ -368,6 +376,7 @@ impl<'a> Schedule<'a> {
             now,
             before: (self.replaced.len() as u32, self.alternatives.len() as u32),
         });
+
         // Only real time can rule out a guess, see `guesses.rs`.
         let waits =
             if self.time == Time::Real { &self.stack[self.stack.len().saturating_sub(MAX_TURNS)..] } else { &[] };
@@ -375,7 +384,8 @@ impl<'a> Schedule<'a> {
             Reason::Overwrites(turn) if turn.then != INITIAL => Some(turn),
             _ => None,
         }));
-        let is_commit = goal == Goal::Commit || is_serial;
+
+        let is_commit = goal == Goal::Commit || self.kind == Kind::Serial;
         self.state[row as usize].begun = true;
         self.state[row as usize].committed |= is_commit;
         for &key in self.versions.writes_of(row) {

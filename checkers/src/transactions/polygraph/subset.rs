@@ -39,12 +39,11 @@ impl Subset {
 
         let keeps = |row: u32| rows.binary_search(&row).is_ok();
         let place = |row: u32| rows.binary_search(&row).ok().map(|place| place as u32);
-        let guaranteed = guaranteed.iter().filter_map(|guaranteed| {
-            Some(Dependency { from: place(guaranteed.from)?, to: place(guaranteed.to)?, ..*guaranteed })
-        });
-        let guaranteed: Vec<Dependency> = guaranteed.collect();
+        let renumbered = |edge: &Dependency| Some(Dependency { from: place(edge.from)?, to: place(edge.to)?, ..*edge });
+        let guaranteed: Vec<Dependency> = guaranteed.iter().filter_map(renumbered).collect();
         let versions = versions.restricted_to(keeps).renumbered(rows);
         let history = history.restricted_to(|id: OperationId| keeps(id.0));
+
         let took_effect = vec![true; rows.len()];
         let count = rows.len() as u32;
         let (times, nodes) = match time {
@@ -55,6 +54,7 @@ impl Subset {
         let mut known = among(&versions);
         known.extend(&guaranteed);
         known.extend(times);
+
         let writes = (0..count).map(|row| !versions.writes_of(row).is_empty()).collect();
         Subset { history, rows: rows.to_vec(), versions, guaranteed, time, writes, known, nodes }
     }

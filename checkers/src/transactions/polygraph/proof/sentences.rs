@@ -50,12 +50,15 @@ impl<'t, 'p, 's, 'e, 'h> Explanation<'t, 'p, 's, 'e, 'h> {
         Anomaly { name, proof: self.proof_rows(), sentence, why, edges, ..Anomaly::default() }
     }
 
-    pub(crate) fn no_source(&mut self, read: &Ambiguous) -> Anomaly {
-        let at = self.proof.saturation.problem.versions.reads()[read.read as usize];
-        let (reader, key) = (self.name(at.row), self.explainer.key(at.key));
-        let value = self.explainer.value_read(self.original[at.row as usize], at.key);
+    /// Describes a read for which every candidate source is excluded.
+    pub(crate) fn no_source(&mut self, ambiguous: &Ambiguous) -> Anomaly {
+        let read = self.proof.saturation.problem.versions.reads()[ambiguous.read as usize];
+        let reader = self.name(read.row);
+        let key = self.explainer.key(read.key);
+        let value = self.explainer.value_read(self.original[read.row as usize], read.key);
+
         let mut reasons = Vec::new();
-        for &(source, excluded) in &read.excluded {
+        for &(source, excluded) in &ambiguous.excluded {
             let who = if source == INITIAL { "the initial state".to_owned() } else { self.name(source) };
             reasons.push(match excluded {
                 Excluded::Later(path) => {
@@ -69,6 +72,7 @@ impl<'t, 'p, 's, 'e, 'h> Explanation<'t, 'p, 's, 'e, 'h> {
                 }
             });
         }
+
         let sentence =
             format!("{reader} read {value} from key {key}, which has no possible source: {}", reasons.join("; "));
         let mut why = std::mem::take(&mut self.why);
@@ -76,15 +80,19 @@ impl<'t, 'p, 's, 'e, 'h> Explanation<'t, 'p, 's, 'e, 'h> {
         Anomaly { name: "no-possible-source", proof: self.proof_rows(), sentence, why, ..Anomaly::default() }
     }
 
+    /// Describes a read from `source`, although the reader depends on `by`, which overwrote that version.
     pub(crate) fn seen(&mut self, read: u32, source: u32, by: u32, path: Path) -> Anomaly {
-        let at = self.proof.saturation.problem.versions.reads()[read as usize];
+        let access = self.proof.saturation.problem.versions.reads()[read as usize];
         let path = self.proof.shortest_path(path);
         let mut steps = self.proof.steps(&path);
-        let edge = Step { from: at.row, to: by, reason: Reason::Overwritten { read, by }, kind: Kind::ReadWrite };
-        steps.push(edge);
+        let closing =
+            Step { from: access.row, to: by, reason: Reason::Overwritten { read, by }, kind: Kind::ReadWrite };
+        steps.push(closing);
         let edges: Vec<Edge> = steps.iter().map(|step| self.edge(step)).collect();
-        let key = self.explainer.key(at.key);
-        let (reader, writer) = (self.name(at.row), self.name(by));
+
+        let key = self.explainer.key(access.key);
+        let reader = self.name(access.row);
+        let writer = self.name(by);
         let older = match source {
             INITIAL => "the initial value".to_owned(),
             source => format!("the older value of {}", self.name(source)),
@@ -92,6 +100,7 @@ impl<'t, 'p, 's, 'e, 'h> Explanation<'t, 'p, 's, 'e, 'h> {
         let reasons: Vec<&str> = edges.iter().map(|edge| edge.reason.as_str()).collect();
         let sentence =
             format!("{reader} depends on {writer}, which wrote key {key}, but read {older}: {}", reasons.join("; "));
+
         let mut why = std::mem::take(&mut self.why);
         why.extend(edges.iter().map(|edge| edge.reason.clone()));
         let name = name_of(&steps.iter().map(|step| step.kind).collect::<Vec<_>>());
@@ -192,6 +201,7 @@ impl<'t, 'p, 's, 'e, 'h> Explanation<'t, 'p, 's, 'e, 'h> {
         if !self.described.insert(id) || self.described.len() > FOLLOWED {
             return;
         }
+
         let order = self.proof.saturation.orders[id as usize];
         let (Because::Path(path)
         | Because::Read { path, .. }
@@ -200,9 +210,11 @@ impl<'t, 'p, 's, 'e, 'h> Explanation<'t, 'p, 's, 'e, 'h> {
         else {
             return;
         };
+
         let path = self.describe_path(path);
         let name = |row: u32| if row == INITIAL { "the initial state".to_owned() } else { self.name(row) };
-        let (first, second) = (name(order.first), name(order.second));
+        let first = name(order.first);
+        let second = name(order.second);
         let key = self.explainer.key(order.key);
         let because = self.because(id);
         self.why.push(format!("{first} wrote key {key} before {second}, because {because}: {path}"));

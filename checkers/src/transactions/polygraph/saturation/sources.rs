@@ -38,32 +38,38 @@ impl Saturation<'_> {
         contradiction
     }
 
+    /// Returns the reason why `source` cannot be the source of a read, if there is one.
     fn excludes(&self, read: u32, source: u32, reach: &Reach) -> Option<Excluded> {
-        let (shape, versions) = (self.problem.shape, self.problem.versions);
+        let shape = self.problem.shape;
+        let versions = self.problem.versions;
         let read = versions.reads()[read as usize];
         let by = self.edges.len() as u32;
-        let back = source != INITIAL;
-        let back = back.then(|| shape.read(source, read.row).find(|&(from, to)| reach.leads(to, from))).flatten();
-        if let Some((from, to)) = back {
+
+        // The wr edge would close a cycle.
+        if source != INITIAL
+            && let Some((from, to)) = shape.read(source, read.row).find(|&(from, to)| reach.leads(to, from))
+        {
             return Some(Excluded::Later(Path { from: to, to: from, by }));
         }
+
         if shape.overwritten == Overwritten::Nothing {
             return None;
         }
         let to = shape.begin(read.row);
-        let is_it = |&&other: &&u32| {
+        let overwrote_source = |&&other: &&u32| {
             other != source
                 && other != read.row
                 && reach.leads(shape.shown(other), to)
                 && (source == INITIAL || reach.leads(shape.overwrites(source), shape.commit(other)))
         };
-        let other = *versions.keys[read.key as usize].writers.iter().find(is_it)?;
+        let other = *versions.keys[read.key as usize].writers.iter().find(overwrote_source)?;
         Some(Excluded::Overwritten { by: other, path: Path { from: shape.shown(other), to, by } })
     }
 
     /// Records that a read has only one source left.
     pub(super) fn resolve(&mut self, at: u32, source: u32, reach: &Reach) {
-        let (shape, versions) = (self.problem.shape, self.problem.versions);
+        let shape = self.problem.shape;
+        let versions = self.problem.versions;
         let read = versions.reads()[at as usize];
         let slot = self.slot(source, read.key);
         self.readers[slot].push(read.row);
@@ -72,15 +78,19 @@ impl Saturation<'_> {
         if source != INITIAL {
             shape.read(source, read.row).for_each(|(from, to)| self.add(from, to, Reason::Source(at)));
         }
+
         for &other in &versions.keys[read.key as usize].writers {
             if other == source || other == read.row {
                 continue;
             }
+            // The reader comes before each writer that is later than its source.
             let is_later = source == INITIAL || reach.leads(shape.overwrites(source), shape.commit(other));
-            let (from, to) = (shape.begin(read.row), shape.commit(other));
+            let from = shape.begin(read.row);
+            let to = shape.commit(other);
             if is_later && self.is_edge(read.row) && !reach.leads(from, to) {
                 self.add(from, to, Reason::Overwritten { read: at, by: other });
             }
+
             // A writer that the reader saw came before the version that it read. This order may have been settled
             // before, and such pairs are not checked again.
             let path = Path { from: shape.shown(other), to: from, by: self.edges.len() as u32 };

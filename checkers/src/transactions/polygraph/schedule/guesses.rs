@@ -25,6 +25,7 @@ impl Schedule<'_> {
         for wait in &self.stack {
             self.state[wait.row as usize].waits = [false; 2];
         }
+
         // If the last step was on the stack before, only those from there on wait for each other.
         let (last, others) = self.stack.split_last()?;
         let begin =
@@ -38,15 +39,17 @@ impl Schedule<'_> {
             self.guessed.get_mut(&guess.then)?.retain(|first| *first != guess.first);
             return Some(due);
         };
+
         self.guesses.insert(turn);
         self.guessed.entry(turn.then).or_default().push(turn.first);
-        let until = self.started[turn.then as usize] as usize;
-        self.undone += self.steps.len() - until;
+        let first_undone = self.started[turn.then as usize] as usize;
+        self.undone += self.steps.len() - first_undone;
         if self.undone > UNDONE * self.state.len() {
             return None;
         }
-        let due = self.steps[until].due;
-        while self.steps.len() > until {
+
+        let due = self.steps[first_undone].due;
+        while self.steps.len() > first_undone {
             self.undo();
         }
         Some(due)
@@ -104,14 +107,17 @@ impl Schedule<'_> {
         let Some(Step { row, goal, before: (replaced, alternatives), .. }) = self.steps.pop() else { return };
         self.alternatives.truncate(alternatives as usize);
         for (key, current, in_flight) in self.replaced.drain(replaced as usize..).rev() {
-            (self.current[key as usize], self.in_flight[key as usize]) = (current, in_flight);
+            self.current[key as usize] = current;
+            self.in_flight[key as usize] = in_flight;
         }
+
         let versions = self.versions;
         let is_serial = self.kind == Kind::Serial;
         let state = &mut self.state[row as usize];
         state.waits = [false; 2];
         if goal == Goal::Begin || is_serial {
             state.begun = false;
+            // The transaction is a pending reader again, so `gone` must not count it.
             let first = versions.first_read_of(row);
             for &slot in self.slots[first..first + versions.reads_of(row).len()].iter().filter(|slot| **slot != NONE) {
                 let begin = self.first_reader[slot as usize] as usize;
@@ -120,8 +126,10 @@ impl Schedule<'_> {
                 *gone = at.map_or(*gone, |at| at as u32);
             }
         }
+
         if goal == Goal::Commit || is_serial {
             self.state[row as usize].committed = false;
+            // Likewise, `gone_by_end` must not count it as a committed writer.
             for &key in versions.writes_of(row) {
                 let Some((by_end, slot)) = self.by_end.get(key as usize).zip(versions.slot(row, key)) else { continue };
                 let at = by_end.partition_point(|other| *other < (self.seen[slot].0, row)) as u32;
