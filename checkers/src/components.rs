@@ -19,22 +19,26 @@ pub(crate) fn for_each_component<Cursor>(
     let mut lowest = vec![0_u32; nodes];
     // `open` holds the nodes whose component is not known yet. `path` is the path from the root, with the next edge of
     // each node.
-    let (mut open, mut path) = (Vec::new(), Vec::new());
-    let mut next = 0;
+    let mut open = Vec::new();
+    let mut path = Vec::new();
+    let mut next_number = 0;
+
     for root in 0..nodes as u32 {
         if number[root as usize] != NONE {
             continue;
         }
         path.push((root, first_edge(root)));
-        (number[root as usize], lowest[root as usize]) = (next, next);
-        next += 1;
+        (number[root as usize], lowest[root as usize]) = (next_number, next_number);
+        next_number += 1;
         open.push(root);
+
         while let Some((node, edge)) = path.last_mut() {
-            let (node, at) = (*node, *node as usize);
+            let node = *node;
+            let at = node as usize;
             if let Some(to) = next_target(node, edge) {
                 if number[to as usize] == NONE {
-                    (number[to as usize], lowest[to as usize]) = (next, next);
-                    next += 1;
+                    (number[to as usize], lowest[to as usize]) = (next_number, next_number);
+                    next_number += 1;
                     open.push(to);
                     path.push((to, first_edge(to)));
                 } else if lowest[to as usize] != NONE {
@@ -42,10 +46,12 @@ pub(crate) fn for_each_component<Cursor>(
                 }
                 continue;
             }
+
+            // All edges of the node are done.
             path.pop();
-            if let Some((above, _)) = path.last() {
-                let above = *above as usize;
-                lowest[above] = lowest[above].min(lowest[at]);
+            if let Some((parent, _)) = path.last() {
+                let parent = *parent as usize;
+                lowest[parent] = lowest[parent].min(lowest[at]);
             }
             if lowest[at] == number[at] {
                 let begin = open.iter().rposition(|&other| other == node).expect("the root of a component is open");

@@ -35,18 +35,19 @@ pub(crate) fn after_faults(history: &History) -> EventPosition {
 /// Understands `read` (or `get`), `write` and `cas`. If other functions change a key, its reads must agree, but may
 /// return any value. `initial` is the first value of each key; nil is always allowed too.
 pub fn check(history: &History, initial: Option<&Value>, quiet: EventPosition) -> Verdict {
-    let mut places: FxHashMap<Option<ValueId>, usize> = FxHashMap::default();
+    let mut index_by_key: FxHashMap<Option<ValueId>, usize> = FxHashMap::default();
     let mut objects: Vec<Object<'_>> = Vec::new();
     // Without any write or cas, results such as 0 or [] may come from an empty counter or set instead of a register.
     let mut are_registers = false;
     for operation in history.operations() {
         are_registers |= matches!(operation.function(), "write" | "cas");
-        let at = *places.entry(operation.key_id()).or_insert_with(|| {
+        let at = *index_by_key.entry(operation.key_id()).or_insert_with(|| {
             objects.push(Object { key: operation.key_id(), quiet, ..Object::default() });
             objects.len() - 1
         });
         objects[at].record(operation, quiet);
     }
+
     let mut anomalies = Vec::new();
     let mut undecided = None;
     for object in &mut objects {
@@ -59,6 +60,7 @@ pub fn check(history: &History, initial: Option<&Value>, quiet: EventPosition) -
             Ok(anomaly) => anomalies.extend(anomaly),
         }
     }
+
     if !anomalies.is_empty() {
         return Verdict::Invalid(anomalies);
     }

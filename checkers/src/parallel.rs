@@ -45,6 +45,7 @@ pub fn map_until<J: Sync, T: Send>(
             results.push((at, result));
         }
     };
+
     let threads = threads.min(jobs.len());
     let mut results = if threads <= 1 {
         work()
@@ -54,6 +55,7 @@ pub fn map_until<J: Sync, T: Send>(
             workers.into_iter().flat_map(|worker| worker.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
         })
     };
+
     results.sort_unstable_by_key(|(at, _)| *at);
     results.truncate(last.into_inner().saturating_add(1));
     assert!(

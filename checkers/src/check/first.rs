@@ -107,6 +107,8 @@ pub fn all_wrong(history: &History, question: &Question, answer: &Answer, budget
     let translated = initial_by_key::translated(history, question);
     let (history, question) = translated.as_ref().map_or((history, question), |both| (&both.0, &both.1));
     let search = PrefixSearch { question };
+    let has_searchable_level = matches!(question.consistency, Consistency::Level(level) if level != Level::Eventual);
+
     let mut all = match question.subject {
         _ if found.is_empty() => AllWrong { operations: Vec::new(), is_complete: true },
         Subject::Objects(model)
@@ -123,16 +125,15 @@ pub fn all_wrong(history: &History, question: &Question, answer: &Answer, budget
             let wrong = wrong.map(|anomaly| Wrong { operation: anomaly.proof[0], anomaly }).collect();
             beside(wrong, history, &|rest| search.all(rest, budget))
         }
-        Subject::Objects(_) | Subject::Transactions(_) if matches!(question.consistency, Consistency::Level(level) if level != Level::Eventual) => {
-            search.all(history, budget)
-        }
+        Subject::Objects(_) | Subject::Transactions(_) if has_searchable_level => search.all(history, budget),
         _ => {
-            let named = found.iter().filter(|anomaly| !anomaly.proof.is_empty());
-            let operations =
-                named.map(|anomaly| Wrong { operation: blamed_operation(history, anomaly), anomaly: anomaly.clone() });
+            let with_proof = found.iter().filter(|anomaly| !anomaly.proof.is_empty());
+            let operations = with_proof
+                .map(|anomaly| Wrong { operation: blamed_operation(history, anomaly), anomaly: anomaly.clone() });
             AllWrong { operations: operations.collect(), is_complete: true }
         }
     };
+
     all.operations.shared_sort_by_key(|wrong| wrong.anomaly.end(history));
     all
 }
@@ -187,16 +188,20 @@ fn rename_future_read(history: &History, anomaly: &mut Anomaly) {
 /// history that did not contain these operations.
 fn rename_unfinished(history: &History, model: ModelName, anomaly: &mut Anomaly) {
     let proof = anomaly.proof.iter().map(|id| history.operation(*id));
-    let elements: Vec<_> =
-        proof.flat_map(|one| [one.argument_id(), one.result_id()].map(|value| (one.key_id(), value))).collect();
-    let is_element = |one: Operation<'_>, value: ValueId| {
-        value != ValueId::NIL && elements.contains(&(one.key_id(), value)) && !anomaly.proof.contains(&one.id())
+    let elements: Vec<_> = proof
+        .flat_map(|operation| [operation.argument_id(), operation.result_id()].map(|value| (operation.key_id(), value)))
+        .collect();
+    let is_element = |operation: Operation<'_>, value: ValueId| {
+        value != ValueId::NIL
+            && elements.contains(&(operation.key_id(), value))
+            && !anomaly.proof.contains(&operation.id())
     };
-    let mut others = history.operations().filter(|one| one.outcome() != Outcome::Fail);
-    let is_taken = others.any(|one| one.argument_id() == ValueId::NIL && is_element(one, one.result_id()));
-    let mut others = history.operations().filter(|one| one.outcome() != Outcome::Fail);
-    let is_put = others.any(|one| is_element(one, one.argument_id()));
-    let name = match anomaly.name {
+
+    let not_failed = || history.operations().filter(|operation| operation.outcome() != Outcome::Fail);
+    let is_taken = not_failed().any(|take| take.argument_id() == ValueId::NIL && is_element(take, take.result_id()));
+    let is_put = not_failed().any(|put| is_element(put, put.argument_id()));
+
+    anomaly.name = match anomaly.name {
         "lost-element" if is_taken && model.kind() == ModelKind::Stack => "lifo-violation",
         "lost-element" if is_taken => "fifo-violation",
         "never-enqueued" if is_put => "dequeued-before-enqueued",
@@ -204,7 +209,6 @@ fn rename_unfinished(history: &History, model: ModelName, anomaly: &mut Anomaly)
         "never-inserted" if is_put => "deleted-before-inserted",
         name => name,
     };
-    anomaly.name = name;
 }
 
 /// Renames a lost element to a stale read if a later read shows it. The anomaly was found in a prefix of the history

@@ -22,17 +22,20 @@ use crate::verdict::{Anomaly, Verdict};
 
 use super::subset::Subset;
 
+/// Checks that the last reads of each key agree, and that the changes explain their value.
 pub(super) fn judge(history: &History, initial: Option<&Value>) -> Verdict {
     let quiet = convergence::after_faults(history);
     let reads = reads_when_quiet(history, quiet);
-    let disagree = reads.values().filter(|reads| reads.iter().any(|read| read.result_id() != reads[0].result_id()));
-    let early: FxHashSet<OperationId> = disagree.flat_map(|reads| early(reads)).collect();
+    let disagreeing = reads.values().filter(|reads| reads.iter().any(|read| read.result_id() != reads[0].result_id()));
+    let early: FxHashSet<OperationId> = disagreeing.flat_map(|reads| early(reads)).collect();
     let verdict = if early.is_empty() {
         convergence::check(history, initial, quiet)
     } else {
         let subset = Subset::new(history, |id| !early.contains(&id));
         subset.translate(convergence::check(&subset.history, initial, quiet))
     };
+
+    // Replicas may also agree on a wrong value.
     match verdict {
         Verdict::Valid => {
             let lost = reads.values().find_map(|reads| lost_write(history, reads, &early, initial));
@@ -104,17 +107,20 @@ fn lost_write(
 ) -> Option<Anomaly> {
     let is_initial = |value: &Value| *value == Value::Nil || Some(value) == initial;
     let counted = reads.iter().rev().filter(|read| !early.contains(&read.id()));
-    let last = counted.clone().next()?;
+    let last_read = counted.clone().next()?;
+
+    // Only plain writes of other values rule out that the key has its initial value again.
     let mut changes = history.operations().filter(|operation| {
-        operation.key_id() == last.key_id() && !is_read(*operation) && operation.outcome() != Outcome::Fail
+        operation.key_id() == last_read.key_id() && !is_read(*operation) && operation.outcome() != Outcome::Fail
     });
-    if !is_initial(last.result()) || changes.any(|one| one.function() != "write" || is_initial(one.argument())) {
+    if !is_initial(last_read.result()) || changes.any(|one| one.function() != "write" || is_initial(one.argument())) {
         return None;
     }
+
     let is_acknowledged = |one: &Operation<'_>| one.function() == "write" && one.outcome() == Outcome::Ok;
-    let write = history.operations().filter(|one| one.key_id() == last.key_id() && is_acknowledged(one)).last()?;
-    let key = last.key().map_or("the object".to_owned(), |key| format!("key {key}"));
-    let sentence = format!("the last reads of {key} returned {}, although {}", last.result(), had_done(write));
+    let write = history.operations().filter(|one| one.key_id() == last_read.key_id() && is_acknowledged(one)).last()?;
+    let key = last_read.key().map_or("the object".to_owned(), |key| format!("key {key}"));
+    let sentence = format!("the last reads of {key} returned {}, although {}", last_read.result(), had_done(write));
     // Convergence takes two reads.
     let mut proof: Vec<OperationId> = counted.take(2).map(|read| read.id()).chain([write.id()]).collect();
     proof.sort_unstable();
@@ -136,16 +142,18 @@ fn never_added(
             (arguments, ..) => *arguments = None,
         }
     }
-    let invented = |read: &Operation<'_>| {
+
+    let why_impossible = |read: &Operation<'_>| {
         let added = added.get(&read.key_id())?.as_ref()?;
         let Some(shown) = elements(read.result()) else { return outside_of_sums(read.result(), added, initial) };
         let known: BTreeSet<&Value> =
             added.iter().copied().chain(initial.and_then(elements).into_iter().flatten()).collect();
         shown.into_iter().find(|element| !known.contains(element)).map(|element| format!("nobody had added {element}"))
     };
-    let last = reads.values().filter_map(|reads| reads.last());
-    let (read, reason) =
-        last.filter_map(|read| Some((read, invented(read)?))).min_by_key(|(read, _)| read.completed())?;
+    let last_reads = reads.values().filter_map(|reads| reads.last());
+    let impossible = last_reads.filter_map(|read| Some((read, why_impossible(read)?)));
+    let (read, reason) = impossible.min_by_key(|(read, _)| read.completed())?;
+
     let key = read.key().map_or("the object".to_owned(), |key| format!("key {key}"));
     let sentence = format!("the last reads of {key} returned {}, although {reason}", read.result());
     Some(Anomaly { name: "garbage-read", proof: vec![read.id()], sentence, ..Anomaly::default() })

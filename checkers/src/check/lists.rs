@@ -44,6 +44,7 @@ pub(super) fn judge<'h>(
     {
         return Ok(by_dependencies);
     }
+
     let by_elements = match &mut elements.case {
         Some(case) => case.check(level),
         none => none.insert(causal::Case::new(history, None, *budget)?.with_advice(advice)).check(level),
@@ -51,6 +52,7 @@ pub(super) fn judge<'h>(
     if by_elements != Verdict::Valid || level == Level::ReadYourWrites {
         return Ok(by_elements);
     }
+
     // Single elements show which appends a session misses, but not in which order it sees the others, nor which of them
     // belong to one transaction.
     let observations = || elements.observations.get_or_init(|| Observations::new(history));
@@ -63,11 +65,13 @@ pub(super) fn judge<'h>(
     if let Some(anomaly) = found {
         return Ok(Verdict::Invalid(vec![anomaly]));
     }
+
     // If one order of all appends agrees with every read and every session, no session sees another one.
     let is_guarantee = matches!(level, Level::MonotonicReads | Level::MonotonicWrites | Level::WritesFollowReads);
     if is_guarantee && analysis.verdict(Level::StrongSessionReadCommitted) == Verdict::Valid && missed().is_none() {
         return Ok(Verdict::Valid);
     }
+
     let reason =
         "every session sees the required appends, but the order that this level requires cannot be checked for lists";
     Ok(Verdict::Unknown(Undecided { reason: reason.to_owned() }))

@@ -42,7 +42,9 @@ impl Unconfirmed {
         // These levels hold only if nothing is lost.
         let is_strict =
             matches!(question.consistency, Consistency::Level(Level::Linearizable | Level::StrictSerializable));
-        let (has_writes, has_values) = match question.subject {
+
+        // Whether the workload has writes that a read could confirm, and whether reads show the written values.
+        let (has_writes, shows_values) = match question.subject {
             Subject::Transactions(_) => (true, true),
             Subject::Objects(model) if model.is_register() => (true, VersionedRegister::new(history, None).is_none()),
             Subject::Objects(model) if model.kind() == ModelKind::Set => {
@@ -54,6 +56,7 @@ impl Unconfirmed {
             Subject::Invariant(Invariant::Set | Invariant::SetFull | Invariant::Counter) => (true, false),
             _ => (false, false),
         };
+
         let mut found = Unconfirmed::default();
         if !has_writes || !history.has_real_time() {
             return found;
@@ -62,7 +65,7 @@ impl Unconfirmed {
             let split = VersionedRegister::new(history, None).and_then(|model| model.with_keys(history));
             found.unread = unread(split.as_ref().unwrap_or(history), question.subject);
         }
-        if has_values && !(is_valid && is_strict) && !matches!(answer.verdict(), Verdict::Unknown(_)) {
+        if shows_values && !(is_valid && is_strict) && !matches!(answer.verdict(), Verdict::Unknown(_)) {
             found.add_lost(history, question);
         }
         found
@@ -82,22 +85,27 @@ impl Unconfirmed {
         lost.into_iter().chain(unread).collect()
     }
 
+    /// Counts the acknowledged writes that the final reads of their key do not show.
     fn add_lost(&mut self, history: &History, question: &Question) {
         let mut finals = final_reads(history, question);
         if finals.is_empty() {
             return;
         }
+
         let are_lists = has_elements(question.subject);
-        let possible = || history.operations().filter(|operation| operation.outcome() != Outcome::Fail);
-        for operation in possible().filter(|_| !are_lists) {
-            let end = if operation.outcome() == Outcome::Ok { operation.completed() } else { NEVER };
-            for_each_access(operation, question.subject, |access| {
-                if let Some(read) = finals.get_mut(&access.key.to_value()).filter(|read| read.shows(&access)) {
-                    read.written_by = read.written_by.max(Some(end));
-                }
-            });
+        let not_failed = || history.operations().filter(|operation| operation.outcome() != Outcome::Fail);
+        if !are_lists {
+            for operation in not_failed() {
+                let end = if operation.outcome() == Outcome::Ok { operation.completed() } else { NEVER };
+                for_each_access(operation, question.subject, |access| {
+                    if let Some(read) = finals.get_mut(&access.key.to_value()).filter(|read| read.shows(&access)) {
+                        read.written_by = read.written_by.max(Some(end));
+                    }
+                });
+            }
         }
-        for operation in possible().filter(|operation| operation.outcome() == Outcome::Ok) {
+
+        for operation in not_failed().filter(|operation| operation.outcome() == Outcome::Ok) {
             for_each_access(operation, question.subject, |access| {
                 let Some(read) = access.is_write.then(|| finals.get(&access.key.to_value())).flatten() else { return };
                 // A register may hide a write behind the value that it shows, unless that value is older.
@@ -134,7 +142,8 @@ fn backwards(history: &History) -> impl Iterator<Item = Operation<'_>> {
 
 /// Counts the acknowledged writes after which no read of their key began.
 fn unread(history: &History, subject: Subject) -> usize {
-    let (mut last_reads, mut unread) = (Vec::<EventPosition>::new(), 0);
+    let mut last_reads: Vec<EventPosition> = Vec::new();
+    let mut unread = 0;
     // Going backwards, all reads that began after a write are known when it is reached.
     let mut visit = |operation: Operation<'_>, key: ValueId, is_write: bool| {
         let key = key.0 as usize;
@@ -146,13 +155,16 @@ fn unread(history: &History, subject: Subject) -> usize {
             false => last_reads[key] = last_reads[key].max(operation.invoked()),
         }
     };
+
     let are_objects =
         !matches!(subject, Subject::Transactions(_)) && subject.model_kind() != Some(ModelKind::MultiRegister);
     let [read, write] = ["read", "write"].map(|name| history.id_of(&Value::text(name)).filter(|_| are_objects));
+    // A write that returned `false` was refused, and does not count.
     let has_refusals = history.id_of(&Value::Bool(false)).is_some();
     let mut keys = Interner::default();
     for operation in backwards(history) {
-        let (function, key) = (Some(operation.function_id()), operation.key_id().unwrap_or(ValueId::NIL));
+        let function = Some(operation.function_id());
+        let key = operation.key_id().unwrap_or(ValueId::NIL);
         // Most histories have only these two functions, and their values need not be looked at.
         if function == read || function == write && !has_refusals {
             visit(operation, key, function == write);
@@ -182,23 +194,29 @@ impl FinalReads {
     }
 }
 
+/// Collects, by key, the reads that began after the last acknowledged write or are marked `final?`.
 fn final_reads(history: &History, question: &Question) -> FxHashMap<Value, FinalReads> {
     let mut last_write = 0;
     for operation in backwards(history) {
         if operation.completed() > last_write {
             for_each_access(operation, question.subject, |access| {
-                last_write = if access.is_write { operation.completed() } else { last_write };
+                if access.is_write {
+                    last_write = operation.completed();
+                }
             });
         }
     }
+
     let are_lists = has_elements(question.subject);
     let mut finals: FxHashMap<Value, FinalReads> = FxHashMap::default();
     for operation in backwards(history).filter(|operation| operation.invoked() > last_write || operation.is_final()) {
         for_each_access(operation, question.subject, |access| {
+            // If registers have an initial value, a read of nil counts as not recorded.
             let is_unrecorded = access.value == Item::Nil && question.initial.is_some() && !are_lists;
             if access.is_write || is_unrecorded {
                 return;
             }
+
             let reads = finals.entry(access.key.to_value()).or_default();
             reads.invoked = reads.invoked.max(operation.invoked());
             match access.value {
@@ -221,10 +239,12 @@ struct Access<'a> {
     value: Item<'a>,
 }
 
+/// Visits the reads and writes of an operation. A `cas` is a read and a write.
 fn for_each_access<'a>(operation: Operation<'a>, subject: Subject, mut visit: impl FnMut(Access<'a>)) {
     let item = |id| operation.history().item(id);
     let function = operation.function();
     if function == "txn" || subject.model_kind() == Some(ModelKind::MultiRegister) {
+        // Without a result, the argument still shows the writes, but not what was read.
         let result = Some(item(operation.result_id())).filter(|result| matches!(result, Item::List(_)));
         let Item::List(steps) = result.unwrap_or_else(|| item(operation.argument_id())) else { return };
         for step in steps {
@@ -238,8 +258,10 @@ fn for_each_access<'a>(operation: Operation<'a>, subject: Subject, mut visit: im
         }
         return;
     }
-    let (key, argument, result) =
-        (operation.key_id().map_or(Item::Nil, item), item(operation.argument_id()), item(operation.result_id()));
+
+    let key = operation.key_id().map_or(Item::Nil, item);
+    let argument = item(operation.argument_id());
+    let result = item(operation.result_id());
     match function {
         "read" | "get" | "contains" => visit(Access { is_write: false, key, value: result }),
         // A change that was refused.

@@ -100,6 +100,7 @@ impl<'a> Changes<'a> {
         if kind == Kind::Set && reads.iter().all(|read| elements_read(read) == elements_read(&reads[0])) {
             return Difference::Nothing;
         }
+
         let is_explained = |reads: &[Operation<'a>]| match kind {
             _ if self.uncertain.is_empty() => false,
             Kind::Register => self.explains_registers(reads),
@@ -111,6 +112,8 @@ impl<'a> Changes<'a> {
         if is_explained(reads) {
             return Difference::Uncertain;
         }
+
+        // Two reads are the shortest proof, but it may take all of them.
         let mut pairs =
             (0..reads.len()).flat_map(|one| (one + 1..reads.len()).map(move |other| [reads[one], reads[other]]));
         Difference::Proven(pairs.find(|pair| !is_explained(pair)).map_or_else(|| reads.to_vec(), Vec::from))
@@ -134,6 +137,7 @@ impl<'a> Changes<'a> {
         uncertain.contains(&Value::Nil) || reads[1..].iter().all(|read| certain(read) == certain(&reads[0]))
     }
 
+    /// True if all results differ only by which of the uncertain amounts they include.
     fn explains_counters(&self, reads: &[Operation<'a>]) -> bool {
         let value = |read: &Operation<'a>| match read.result() {
             Value::Int(value) => i128::from(*value),
@@ -146,11 +150,13 @@ impl<'a> Changes<'a> {
             ("increment", Value::Nil) => Some(1),
             _ => None,
         };
+
         let Some(amounts) = self.uncertain.iter().map(amount).collect::<Option<Vec<i128>>>() else { return true };
         let values: Vec<i128> = reads.iter().map(value).collect();
         let least = values.iter().copied().min().unwrap_or(0);
         let most = values.iter().copied().max().unwrap_or(0);
         let range: i128 = amounts.iter().map(|amount| amount.abs()).sum();
+
         // The smallest result is the certain part plus some sum of uncertain amounts. Given that sum, the other results
         // determine theirs.
         let has_sums = |sums: BTreeSet<i128>| {
@@ -184,11 +190,13 @@ impl<'a> Changes<'a> {
                 }
             }
         }
-        let mut parts = Vec::new();
+
         let mut end = string.len();
         if splits[end].0 != 1 {
             return None;
         }
+
+        let mut parts = Vec::new();
         while end > 0 {
             let from = end - splits[end].1;
             parts.push(&string[from..end]);
@@ -201,32 +209,35 @@ impl<'a> Changes<'a> {
 
 /// True if one order is compatible with all of these lists. Only the first occurrence of a repeated member counts.
 fn have_one_order(lists: &[Vec<&str>]) -> bool {
-    let mut after: FxHashMap<&str, Vec<&str>> = FxHashMap::default();
-    let mut before: FxHashMap<&str, usize> = FxHashMap::default();
+    let mut followers: FxHashMap<&str, Vec<&str>> = FxHashMap::default();
+    let mut predecessors: FxHashMap<&str, usize> = FxHashMap::default();
     for list in lists {
         let mut seen = FxHashSet::default();
         let firsts: Vec<&str> = list.iter().copied().filter(|member| seen.insert(*member)).collect();
         for member in &firsts {
-            before.entry(member).or_default();
+            predecessors.entry(member).or_default();
         }
         for pair in firsts.windows(2) {
-            after.entry(pair[0]).or_default().push(pair[1]);
-            *before.entry(pair[1]).or_default() += 1;
+            followers.entry(pair[0]).or_default().push(pair[1]);
+            *predecessors.entry(pair[1]).or_default() += 1;
         }
     }
-    let mut next: Vec<&str> = before.iter().filter(|(_, before)| **before == 0).map(|(member, _)| *member).collect();
+
+    // A topological sort places every member unless the orders form a cycle.
+    let mut ready: Vec<&str> =
+        predecessors.iter().filter(|(_, count)| **count == 0).map(|(member, _)| *member).collect();
     let mut placed = 0;
-    while let Some(member) = next.pop() {
+    while let Some(member) = ready.pop() {
         placed += 1;
-        for follower in after.get(member).into_iter().flatten() {
-            let left = before.get_mut(follower).expect("every member was counted");
+        for follower in followers.get(member).into_iter().flatten() {
+            let left = predecessors.get_mut(follower).expect("every member was counted");
             *left -= 1;
             if *left == 0 {
-                next.push(follower);
+                ready.push(follower);
             }
         }
     }
-    placed == before.len()
+    placed == predecessors.len()
 }
 
 /// The maximum number of distinct sums of uncertain amounts to enumerate.

@@ -141,14 +141,16 @@ fn field_named<'a>(fields: &'a [(Value, Value)], names: &[&str]) -> Option<&'a V
 /// Unwraps the answer of a `cas` or a lock if it is an object around a Boolean, such as `{"swapped":false}`.
 pub(super) fn with_truths(history: History) -> History {
     const ANSWER: [&str; 3] = ["cas", "acquire", "release"];
+
     let functions: Vec<_> = ANSWER.iter().filter_map(|name| history.id_of(&Value::text(name))).collect();
-    let is_object = |one: &Operation<'_>| {
-        functions.contains(&one.function_id()) && matches!(history.item(one.result_id()), Item::Map(_))
-    };
     if functions.is_empty() {
         return history;
     }
-    let truth_in = |value: &Value| {
+
+    let is_object = |one: &Operation<'_>| {
+        functions.contains(&one.function_id()) && matches!(history.item(one.result_id()), Item::Map(_))
+    };
+    let only_boolean = |value: &Value| {
         let Value::Map(fields) = value else { return None };
         let mut truths = fields.iter().filter(|(_, value)| matches!(value, Value::Bool(_)));
         truths.next().filter(|_| truths.next().is_none()).map(|(_, truth)| truth.clone())
@@ -156,8 +158,9 @@ pub(super) fn with_truths(history: History) -> History {
     let answers: BTreeMap<Value, Value> = history
         .operations()
         .filter(is_object)
-        .filter_map(|one| Some((one.result().clone(), truth_in(one.result())?)))
+        .filter_map(|one| Some((one.result().clone(), only_boolean(one.result())?)))
         .collect();
+
     if answers.is_empty() {
         return history;
     }

@@ -76,6 +76,7 @@ impl OperationCounts {
         let ok: usize = self.0.values().map(|of| of.ok).sum();
         let unanswered = self.0.iter().find(|(name, of)| observes(name) && of.ok == of.unrecorded);
         let was_answered = self.0.iter().any(|(name, of)| observes(name) && of.ok > of.unrecorded);
+
         match unanswered {
             _ if all == 0 => Some("the history has no operations: nothing was checked".to_owned()),
             _ if ok == 0 && all == 1 => Some("the only operation did not succeed: nothing was checked".to_owned()),

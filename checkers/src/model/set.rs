@@ -61,18 +61,21 @@ impl Model for Set {
             };
             return legal.then(|| state.clone());
         }
-        let there = state.contains(call.argument);
+
+        let is_present = state.contains(call.argument);
+        // `add` and `remove` answer whether they changed the set.
         let expected = match call.function {
-            "add" => !there,
-            "remove" | "contains" => there,
+            "add" => !is_present,
+            "remove" | "contains" => is_present,
             _ => return None,
         };
         if truth(call).is_some_and(|answer| answer != expected) {
             return None;
         }
+
         let mut next = state.clone();
         match call.function {
-            "add" => next.extend((!there).then(|| call.argument.clone())),
+            "add" => next.extend((!is_present).then(|| call.argument.clone())),
             "remove" => _ = next.remove(call.argument),
             _ => {}
         }

@@ -56,23 +56,28 @@ pub fn recovers(attempts: &[Attempt], options: &RecoveryOptions) -> Judgement {
     if let Err(reason) = ends_are_known(attempts) {
         return Judgement::unknown(reason);
     }
+
     let requests = user_requests(attempts);
-    let began = requests.partition_point(|request| request.start < options.trigger.start);
-    let after = requests.partition_point(|request| request.start < ended).max(began);
-    let usual = match Usual::new(&requests[..began], options) {
+    let first_during = requests.partition_point(|request| request.start < options.trigger.start);
+    let first_after = requests.partition_point(|request| request.start < ended).max(first_during);
+    let usual = match Usual::new(&requests[..first_during], options) {
         Ok(usual) => usual,
         Err(reason) => return Judgement::unknown(reason),
     };
-    let Some(last) = requests[after..].last().map(|request| request.start) else {
+    let Some(last) = requests[first_after..].last().map(|request| request.start) else {
         return Judgement::unknown("no request began after the trigger had ended");
     };
-    let during = requests[began..after].iter().filter(|request| request.succeeded).count();
-    let load = After { ended, sums: running_sums(&requests[after..]), requests: &requests[after..], last };
+
+    let successes_during = requests[first_during..first_after].iter().filter(|request| request.succeeded).count();
+    let trigger_length = ended.saturating_sub(options.trigger.start).max(1);
+    let load = After { ended, sums: running_sums(&requests[first_after..]), requests: &requests[first_after..], last };
     let mut figures = vec![
         ("goodput-before", per_second(usual.goodput())),
-        ("goodput-during", per_second(during as f64 / ended.saturating_sub(options.trigger.start).max(1) as f64)),
+        ("goodput-during", per_second(successes_during as f64 / trigger_length as f64)),
         ("goodput-after", per_second(load.goodput())),
     ];
+
+    // If goodput is back from the first request on, the time until that request does not count.
     let recovery = load.recovery(&usual, nanoseconds(options.window), false).map(|index| match index {
         0 => 0,
         index => load.requests[index].start - ended,
@@ -108,7 +113,8 @@ impl Usual {
         // A request that was under way when the trigger began belongs to neither side.
         let is_undisturbed = |request: &&UserRequest<'_>| request.end.is_none_or(|end| end <= options.trigger.start);
         let undisturbed: Vec<&UserRequest<'_>> = before.iter().filter(is_undisturbed).collect();
-        let (count, succeeded) = (undisturbed.len(), undisturbed.iter().filter(|request| request.succeeded).count());
+        let count = undisturbed.len();
+        let succeeded = undisturbed.iter().filter(|request| request.succeeded).count();
         if count < MIN_BEFORE {
             return Err(format!(
                 "only {count} requests ended before the trigger, too few to know the usual goodput: expected \
@@ -118,6 +124,7 @@ impl Usual {
         if succeeded == 0 {
             return Err("no request succeeded before the trigger, so there was no goodput to return to".to_owned());
         }
+
         let length = options.trigger.start.saturating_sub(before[0].start);
         Ok(Usual {
             load: before.len() as f64 / length.max(1) as f64,
@@ -202,15 +209,18 @@ impl After<'_> {
     /// Judges a log in which goodput did not recover. This is a violation only if the load stayed the same for long
     /// enough.
     fn judge_without_recovery(&self, usual: &Usual, options: &RecoveryOptions) -> Judgement {
-        let (within, window) = (nanoseconds(options.within), nanoseconds(options.window));
+        let within = nanoseconds(options.within);
+        let window = nanoseconds(options.window);
         let lasted = seconds(self.last - self.ended);
-        let [before, after] = [usual.load, self.rate()].map(per_second);
         if self.last < self.ended.saturating_add(within).saturating_add(window) {
             let within = seconds(within);
             return Judgement::unknown(format!(
                 "the log ends {lasted} after the trigger, too early to see whether goodput is back within {within}"
             ));
         }
+
+        let [before, after] = [usual.load, self.rate()].map(per_second);
+        // The usual share of requests succeeded again, but there were too few of them.
         if self.recovery(usual, window, true).is_some() {
             let reason = match usual.omits_unanswered {
                 true => "which may be requests without an answer, as the log leaves them out",
@@ -226,9 +236,11 @@ impl After<'_> {
                  attempts of a request the same number"
             ));
         }
-        let (percent, before) = (100.0 * self.goodput() / usual.goodput(), per_second(usual.goodput()));
+
+        let percent = 100.0 * self.goodput() / usual.goodput();
+        let usual_goodput = per_second(usual.goodput());
         let sentence = format!(
-            "goodput averaged {percent:.0} % of the {before} requests/s before the trigger for {lasted} after it had ended"
+            "goodput averaged {percent:.0} % of the {usual_goodput} requests/s before the trigger for {lasted} after it had ended"
         );
         Judgement::invalid("metastable-failure", self.proof(within), sentence)
     }

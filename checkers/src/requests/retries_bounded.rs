@@ -90,6 +90,7 @@ pub fn retries_bounded(attempts: &[Attempt], options: &RetryOptions) -> Judgemen
     if attempts.iter().all(|attempt| attempt.outcome == AttemptOutcome::Ok) {
         return Judgement::unknown("no attempt failed, so nothing had to be retried");
     }
+
     let callers = callers(attempts, options.per_caller);
     let mut tiers: Vec<Tier<'_>> = Vec::new();
     tiers.resize_with(callers.values().map(|caller| caller.tier + 1).max().unwrap_or(0), Tier::default);
@@ -99,16 +100,19 @@ pub fn retries_bounded(attempts: &[Attempt], options: &RetryOptions) -> Judgemen
         // The order of the map must not decide.
         tier.name = if tier.callers == 1 { *name } else { tier.name.min(name) };
     }
-    let (mut known, mut retries): (HashSet<(usize, u64), FxBuildHasher>, _) = (HashSet::default(), 0);
+
+    let mut sent: HashSet<(usize, u64), FxBuildHasher> = HashSet::default();
+    let mut retries = 0;
     for (index, attempt) in attempts.iter().enumerate() {
         let caller = callers[&*attempt.caller];
-        let is_retry = !known.insert((caller.number, attempt.request)) || attempt.number > 1;
+        let is_retry = !sent.insert((caller.number, attempt.request)) || attempt.number > 1;
         retries += usize::from(is_retry);
         tiers[caller.tier].add(attempts, index, is_retry, options);
     }
-    let users = tiers.iter().map(|tier| tier.requests).max().unwrap_or(0);
+
+    let user_requests = tiers.iter().map(|tier| tier.requests).max().unwrap_or(0);
     let figures =
-        vec![("retries", retries as u64), ("retries-per-100-requests", (100 * retries / users.max(1)) as u64)];
+        vec![("retries", retries as u64), ("retries-per-100-requests", (100 * retries / user_requests.max(1)) as u64)];
     let worst = tiers.iter().zip(0..).filter_map(|(tier, number)| Some((tier.worst.as_ref()?, tier, number)));
     let judgement = match worst.max_by_key(|(worst, ..)| worst.over) {
         None => Judgement::valid(format!(
@@ -156,8 +160,10 @@ fn callers(attempts: &[Attempt], per_caller: bool) -> HashMap<&str, Caller, FxBu
     if per_caller {
         return callers;
     }
-    let asked: HashSet<&str, FxBuildHasher> = callees.values().flatten().copied().collect();
-    let mut tier: Vec<&str> = callers.keys().copied().filter(|name| !asked.contains(name)).collect();
+
+    // A breadth-first search from the callers that nobody calls.
+    let called: HashSet<&str, FxBuildHasher> = callees.values().flatten().copied().collect();
+    let mut tier: Vec<&str> = callers.keys().copied().filter(|name| !called.contains(name)).collect();
     let mut placed: HashSet<&str, FxBuildHasher> = tier.iter().copied().collect();
     for depth in 1.. {
         let next = tier.iter().filter_map(|caller| callees.get(caller)).flatten().copied();

@@ -37,10 +37,12 @@ struct Read<'h> {
 
 impl<'h> Observations<'h> {
     pub(crate) fn new(history: &'h History) -> Observations<'h> {
-        let (mut elements, mut appended) = (Vec::<Element<'h>>::new(), Vec::new());
+        let mut elements: Vec<Element<'h>> = Vec::new();
+        let mut appended = Vec::new();
         let mut numbers: FxHashMap<&Value, FxHashMap<&Value, usize>> = FxHashMap::default();
         for operation in history.operations() {
-            let (writer, first) = (operation.id(), elements.len());
+            let writer = operation.id();
+            let first = elements.len();
             for (key, value) in appends(operation) {
                 let number = *numbers.entry(key).or_default().entry(value).or_insert(elements.len());
                 match elements.get_mut(number) {
@@ -50,7 +52,10 @@ impl<'h> Observations<'h> {
             }
             appended.push(first..elements.len());
         }
-        let (mut reads, mut last_read) = (Vec::new(), vec![usize::MAX; elements.len()]);
+
+        let mut reads = Vec::new();
+        // For each element: the last read that showed it, to drop repetitions within one read.
+        let mut last_read = vec![usize::MAX; elements.len()];
         for operation in history.operations() {
             for (key, read) in recorded_reads(operation) {
                 let numbers = numbers.get(key);
