@@ -175,11 +175,13 @@ impl Workload for Requests {
             keys: u32,
             recovery_ms: u32,
         }
+
         let Parameters { rate, shares, writes, keys, recovery_ms } =
             crate::workload::parameters_as::<Parameters>(parameters)?;
-        let most = OpenLoad::MAX_RATE;
-        if !(1..=most).contains(&rate) {
-            return Err(format!("`rate` is {rate}, but a simulation carries 1 to {most} requests per second"));
+
+        let max_rate = OpenLoad::MAX_RATE;
+        if !(1..=max_rate).contains(&rate) {
+            return Err(format!("`rate` is {rate}, but a simulation carries 1 to {max_rate} requests per second"));
         }
         if shares.iter().map(|share| u64::from(*share)).sum::<u64>() != 100 {
             return Err("expected three `shares` that add up to 100".to_owned());
@@ -251,19 +253,22 @@ impl Workload for Requests {
     /// Goodput around the trigger, the time to recover, attempts, and latencies by class.
     fn figures(&self, history: &History) -> Vec<(&'static str, u64)> {
         let mut figures = judge_recovery(history, Duration::from_millis(self.recovery_ms.into())).figures;
+
         let answered = history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
         let attempts: Vec<i64> = answered.filter_map(|request| number(request.result(), "attempts")).collect();
         if !attempts.is_empty() {
             let per_hundred = attempts.iter().sum::<i64>() * 100 / attempts.len() as i64;
             figures.push(("attempts-per-100-answers", per_hundred.unsigned_abs()));
         }
+
         let load = Load::new(history);
         for (class, names) in Class::ALL.iter().zip(LATENCIES) {
             let of_class = load.attempts.iter().filter(|attempt| *attempt.class == *class.name());
             let answered = of_class.filter(|attempt| attempt.outcome == AttemptOutcome::Ok);
-            let times =
-                Distribution::new(answered.filter_map(|one| Some(one.end?.saturating_sub(one.start))).collect());
-            let percentiles = [50, 99].into_iter().filter_map(|percent| times.percentile(percent));
+            let latencies = Distribution::new(
+                answered.filter_map(|attempt| Some(attempt.end?.saturating_sub(attempt.start))).collect(),
+            );
+            let percentiles = [50, 99].into_iter().filter_map(|percent| latencies.percentile(percent));
             figures.extend(names.into_iter().zip(percentiles));
         }
         figures

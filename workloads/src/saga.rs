@@ -243,35 +243,39 @@ fn effects(result: &Value) -> impl Iterator<Item = SagaEvent> {
 /// Checks the final effects on each order, and the end reported to its client, against the rules of sagas.
 fn judge(history: &History, _: &Budget) -> Verdict {
     let mut placed: BTreeMap<&Value, Recorded<'_>> = BTreeMap::new();
-    let mut looked: BTreeMap<&Value, Recorded<'_>> = BTreeMap::new();
+    let mut last_looks: BTreeMap<&Value, Recorded<'_>> = BTreeMap::new();
     for operation in history.operations() {
         let Some(order) = operation.key() else { continue };
         match operation.function() {
             "place" => _ = placed.insert(order, operation),
-            LAST_LOOK if operation.outcome() == Outcome::Ok => _ = looked.insert(order, operation),
+            LAST_LOOK if operation.outcome() == Outcome::Ok => _ = last_looks.insert(order, operation),
             _ => {}
         }
     }
-    if looked.is_empty() {
+    if last_looks.is_empty() {
         return Verdict::Unknown(Undecided { reason: "no read of the orders succeeded at the end".to_owned() });
     }
+
     let mut anomalies: Vec<Anomaly> = Vec::new();
-    for (order, look) in looked {
+    for (order, last_look) in last_looks {
         let place = placed.get(order).copied();
         let mut events: Vec<SagaEvent> =
-            [SagaEvent::Began(Step::ALL.len())].into_iter().chain(effects(look.result())).collect();
+            [SagaEvent::Began(Step::ALL.len())].into_iter().chain(effects(last_look.result())).collect();
         let reported = place.filter(|place| place.outcome() == Outcome::Ok).map(Recorded::result);
         let all_done = events.len() > Step::ALL.len() && matches!(events.last(), Some(SagaEvent::Done(_)));
+
         // If the client does not know how its order ended, infer it from the effects: completed if all steps are done,
         // otherwise compensated.
         let has_failed = place.is_some_and(|place| place.outcome() == Outcome::Fail);
         let is_done = reported.map_or(all_done && !has_failed, |reported| *reported == Value::text(DONE));
         events.push(if is_done { SagaEvent::Completed } else { SagaEvent::Aborted });
+
+        // Only the first breach of each rule is reported.
         let trace: Vec<Entry> = events.into_iter().map(|event| Entry { at: 0, saga: 0, event }).collect();
         let found = saga::check_named(&trace, &|_| format!("order {order}"));
         let Some(breach) = found.breaches.into_iter().next() else { continue };
         if anomalies.iter().all(|anomaly| anomaly.name != breach.rule) {
-            let proof: Vec<OperationId> = place.into_iter().chain([look]).map(Recorded::id).collect();
+            let proof: Vec<OperationId> = place.into_iter().chain([last_look]).map(Recorded::id).collect();
             anomalies.push(Anomaly { name: breach.rule, proof, sentence: breach.sentence, ..Anomaly::default() });
         }
     }

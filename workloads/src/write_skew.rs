@@ -202,24 +202,29 @@ fn absences<'a>(transaction: Recorded<'a>) -> impl Iterator<Item = (&'a Value, &
     read.map(|(_, key, value)| (key, value))
 }
 
+/// Fails if a transaction found both people of a pair absent.
 fn judge(history: &History, _: &Budget) -> Verdict {
-    let mut ended = history.operations().filter(|operation| operation.outcome() == Outcome::Ok).peekable();
-    if ended.peek().is_none() {
+    let mut succeeded = history.operations().filter(|operation| operation.outcome() == Outcome::Ok).peekable();
+    if succeeded.peek().is_none() {
         return Verdict::Unknown(Undecided { reason: "no transaction succeeded".to_owned() });
     }
-    let Some(witness) = ended.find(|transaction| absences(*transaction).count() == 2) else { return Verdict::Valid };
+    let Some(witness) = succeeded.find(|transaction| absences(*transaction).count() == 2) else {
+        return Verdict::Valid;
+    };
+
     let absent: Vec<(&Value, &Value)> = absences(witness).collect();
     let writes_absence = |transaction: &Recorded<'_>| {
         steps(transaction.argument()).any(|(word, key, value)| word == "w" && absent.contains(&(key, value)))
     };
     let leavers: Vec<Recorded<'_>> = history.operations().filter(writes_absence).collect();
-    let who: Vec<String> = leavers.iter().map(|leaver| format!("client {}", leaver.process())).collect();
+
+    let clients: Vec<String> = leavers.iter().map(|leaver| format!("client {}", leaver.process())).collect();
     let sentence = format!(
         "client {} found both {} and {} absent: {} left, each after finding the other on call",
         witness.process(),
         absent[0].0,
         absent[1].0,
-        who.join(" and "),
+        clients.join(" and "),
     );
     let proof = leavers.into_iter().chain([witness]).map(Recorded::id).collect();
     Verdict::Invalid(vec![Anomaly { name: "write-skew", proof, sentence, ..Anomaly::default() }])

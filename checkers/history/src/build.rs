@@ -90,6 +90,7 @@ impl HistoryBuilder {
         if self.history.events == NEVER - 1 { Err(BrokenRule::TooLong) } else { Ok(self.history.events) }
     }
 
+    /// Adds an operation, which stays open until its process completes it.
     #[inline(always)]
     fn invoke(&mut self, event: ClientEvent) -> Result<(), BrokenRule> {
         let process = event.process;
@@ -102,6 +103,8 @@ impl HistoryBuilder {
                 opened: self.history.number_of(open.invoked()),
             });
         }
+
+        // An operation that never completes keeps the outcome `info`.
         let history = &mut self.history;
         let id = OperationId(history.process.len() as u32);
         history.process.push(process);
@@ -119,6 +122,7 @@ impl HistoryBuilder {
         if event.is_final {
             history.finals.insert(id);
         }
+
         self.open.begin(process, id);
         Ok(())
     }
@@ -133,6 +137,7 @@ impl HistoryBuilder {
         one == other || spells(one, other) || spells(other, one)
     }
 
+    /// Records the outcome of the open operation of the event's process.
     #[inline(always)]
     fn complete(&mut self, event: ClientEvent) -> Result<(), BrokenRule> {
         let process = event.process;
@@ -158,12 +163,15 @@ impl HistoryBuilder {
                 opened_key: self.history.value(opened_key).clone(),
             });
         }
+
         self.open.end(process);
         let history = &mut self.history;
         let row = id.row();
+        // Sometimes only the completion names the key.
         if history.key[row] == NO_KEY {
             history.key[row] = event.key.unwrap_or(NO_KEY);
         }
+
         history.result[row] = event.value;
         history.outcome[row] = outcome_of(event.event_type);
         history.completed[row] = history.events;
@@ -293,6 +301,7 @@ impl HistoryBuilder {
     /// Adds an operation without an invocation, which has no order relative to other processes.
     pub fn push_alone(&mut self, event: ClientEvent) -> Result<EventPosition, BrokenRule> {
         let position = self.claim_position()?;
+
         let history = &mut self.history;
         history.completions_alone = true;
         let id = OperationId(history.process.len() as u32);
@@ -310,10 +319,12 @@ impl HistoryBuilder {
         if let Some(error) = event.error {
             history.errors.push((id, history.values.intern(*error)));
         }
+
         history.nodes.set(id.row(), event.node);
         if event.is_final {
             history.finals.insert(id);
         }
+
         history.events += 1;
         Ok(position)
     }

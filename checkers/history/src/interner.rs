@@ -254,16 +254,19 @@ impl Interner {
             let bytes = bytes_of(&value);
             return self.intern_packed(&bytes, hash_of_packed(&bytes));
         }
+
         // A number may be in the dense table although it would not be added there now.
         if let Value::Int(_) = value
             && let Some(id) = self.find(&value)
         {
             return id;
         }
+
         let hash = hash_of(&value);
         if let Some(id) = self.find_hashed(hash, &value) {
             return id;
         }
+
         self.sparse_numbers += usize::from(matches!(value, Value::Int(_)));
         let id = self.add(value);
         self.others.insert_unique(spread(hash), Other { id: id.0, hash }, |other| spread(other.hash));

@@ -138,11 +138,17 @@ fn is_not_plain(text: &str) -> bool {
 
 /// True for text as Rust prints a value, such as `Seat { row: 1 }` or `[1, 2]`. Its brackets show where it ends.
 fn is_rust_value(text: &str) -> bool {
+    // Skips the name of a type, such as `Seat`.
     let rest = text.trim_start_matches(|c: char| c.is_alphanumeric() || c == '_');
     let rest = if rest.len() < text.len() && rest.starts_with(" {") { &rest[1..] } else { rest };
+
     // Without commas or colons, it could be a list or a map of the history.
     let is_rust = rest.starts_with('(') || rest.starts_with(['{', '[']) && (rest.contains(", ") || rest.contains(": "));
-    let (mut depth, mut is_quoted, mut is_escaped) = (0, false, false);
+
+    // The first bracket must close at the last character. Brackets in strings don't count.
+    let mut depth = 0;
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     let closes = |c: char| {
         match c {
             _ if is_escaped => is_escaped = false,

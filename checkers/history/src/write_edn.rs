@@ -48,6 +48,7 @@ pub fn write_edn(history: &History, out: &mut impl Write) -> io::Result<()> {
     lines.iter().enumerate().try_for_each(|(index, (_, line))| writeln!(out, "{{:index {index}, {line}}}"))
 }
 
+/// The fields of an event's map, without its `:index` and its braces.
 fn line_of(operation: Operation<'_>, event_type: EventType, time: Option<u64>, value: &Value) -> String {
     let mut line = time.map(|time| format!(":time {time}, ")).unwrap_or_default();
     let function = keyword(operation.function());
@@ -56,7 +57,10 @@ fn line_of(operation: Operation<'_>, event_type: EventType, time: Option<u64>, v
         Some(key) => write_value(&Value::pair(key.clone(), value.clone()), &mut line),
         None => write_value(value, &mut line),
     }
-    if let Some(error) = operation.error().filter(|_| event_type != EventType::Invoke) {
+
+    if event_type != EventType::Invoke
+        && let Some(error) = operation.error()
+    {
         line += ", :error ";
         write_value(error, &mut line);
     }

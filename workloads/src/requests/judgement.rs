@@ -23,10 +23,13 @@ pub(super) struct Load {
 
 impl Load {
     pub(crate) fn new(history: &History) -> Load {
+        // The load ends with the healing or the first note of a round of reads.
         let is_end = |function: &str| function == "heal" || read_rounds::is_note(function);
         let notes = history.nemesis();
         let until = notes.iter().find(|note| is_end(&note.function)).map_or(u32::MAX, |note| note.position);
-        let requests = history.operations().filter(|one| one.function() == "request" && one.invoked() < until);
+        let requests =
+            history.operations().filter(|operation| operation.function() == "request" && operation.invoked() < until);
+
         let [client, service]: [Arc<str>; 2] = ["client".into(), "service".into()];
         let classes = Class::ALL.map(|class| Arc::<str>::from(class.name()));
         let mut load = Load { attempts: Vec::new(), operations: Vec::new(), trigger: trigger(history, until) };
@@ -36,6 +39,7 @@ impl Load {
                 continue;
             };
             let Some(class) = classes.iter().find(|known| ***known == **class) else { continue };
+
             let deadline = number(request.argument(), "deadline_ms").map(|ms| start + ms.unsigned_abs() * 1_000_000);
             load.operations.push(request.id());
             load.attempts.push(Attempt {
@@ -114,6 +118,7 @@ pub(super) fn judge_charges(history: &History) -> Verdict {
         writes: Vec<Operation<'a>>,
         balance: Option<Operation<'a>>,
     }
+
     let mut accounts: BTreeMap<i64, Account<'_>> = BTreeMap::new();
     for operation in history.operations() {
         let argument = operation.argument();
@@ -127,19 +132,24 @@ pub(super) fn judge_charges(history: &History) -> Verdict {
             _ => {}
         }
     }
+
     let mut was_read = false;
     let mut anomalies: Vec<Anomaly> = Vec::new();
     for (key, Account { mut writes, balance }) in accounts {
         let Some((read, Value::Int(balance))) = balance.map(|read| (read, read.result())) else { continue };
         writes.retain(|write| write.invoked() < read.completed());
         was_read |= !writes.is_empty();
+        // Each answered write counts once, and each write of unknown outcome at most once.
         let count = |outcome| writes.iter().filter(|write| write.outcome() == outcome).count() as i64;
-        let (answered, unknown) = (count(Outcome::Ok), count(Outcome::Info));
+        let answered = count(Outcome::Ok);
+        let unknown = count(Outcome::Info);
         let (name, relation) = match *balance {
             balance if balance < answered => ("charge-lost", "below"),
             balance if balance > answered + unknown => ("charged-twice", "above"),
             _ => continue,
         };
+
+        // One example of each anomaly is enough.
         if anomalies.iter().any(|anomaly| anomaly.name == name) {
             continue;
         }
@@ -151,6 +161,7 @@ pub(super) fn judge_charges(history: &History) -> Verdict {
         let proof = relevant.map(Operation::id).collect();
         anomalies.push(Anomaly { name, proof, sentence, ..Anomaly::default() });
     }
+
     match (anomalies.is_empty(), was_read) {
         (false, _) => Verdict::Invalid(anomalies),
         (true, true) => Verdict::Valid,
