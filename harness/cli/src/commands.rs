@@ -89,10 +89,12 @@ enum Command {
 /// Runs the command that the arguments of this process name.
 pub fn main() -> ExitCode {
     shakedown_processes::serve_if_keeper();
+
     let matches = guide::with_grouped_help(Arguments::command()).try_get_matches();
     let arguments = match matches.and_then(|matches| Arguments::from_arg_matches(&matches)) {
         Ok(arguments) => arguments,
         Err(error) => {
+            // clap also returns `--help` and `--version` as errors. They go to standard output, and succeed.
             let _ = error.print();
             #[cfg(unix)]
             if error.use_stderr() && std::env::args_os().nth(1).is_some_and(|command| command == "maelstrom") {
@@ -101,8 +103,9 @@ pub fn main() -> ExitCode {
             return ExitCode::from(if error.use_stderr() { Status::Bad as u8 } else { Status::Held as u8 });
         }
     };
+
     let json = arguments.format == Format::Json;
-    let done = match arguments.command {
+    let outcome = match arguments.command {
         Command::Run(arguments) => arguments.with_command().and_then(|arguments| run::run(&arguments, json)),
         Command::Init(arguments) => init::init(&arguments),
         Command::Open(arguments) => open::open(&arguments),
@@ -130,11 +133,13 @@ pub fn main() -> ExitCode {
         Command::Man => manual(),
         Command::List(arguments) => list::list(&arguments, json),
     };
+
+    // A command whose output could not be written has failed, whatever its verdict.
     let written = output::first_error().map_or(Ok(()), |error| Err(CliError(format!("standard output: {error}"))));
-    match done.and_then(|status| written.map(|()| status)) {
+    match outcome.and_then(|status| written.map(|()| status)) {
         Ok(status) => ExitCode::from(status as u8),
-        Err(CliError(trouble)) => {
-            output::print_error(&trouble);
+        Err(CliError(message)) => {
+            output::print_error(&message);
             ExitCode::from(Status::Bad as u8)
         }
     }

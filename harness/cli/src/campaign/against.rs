@@ -40,14 +40,19 @@ impl EarlierCampaign {
     /// Reads a `summary.json`, or the one in a directory. A missing file gives a note instead of an error, so that the
     /// first nightly run passes.
     pub(crate) fn read(path: &Path) -> Result<Option<EarlierCampaign>, CliError> {
-        let file = if path.extension().is_some_and(|is| is == "json") { path.to_owned() } else { path.join(SUMMARY) };
+        let file = if path.extension().is_some_and(|extension| extension == "json") {
+            path.to_owned()
+        } else {
+            path.join(SUMMARY)
+        };
         // After a campaign was killed, its directory has only the summary of the one before.
-        let earlier = file.with_file_name(EARLIER_SUMMARY);
-        let file = if file.ends_with(SUMMARY) && !file.exists() && earlier.exists() { earlier } else { file };
-        let trouble = |error: &dyn std::fmt::Display| CliError(format!("--against {}: {error}", file.display()));
+        let earlier_file = file.with_file_name(EARLIER_SUMMARY);
+        let file = if file.ends_with(SUMMARY) && !file.exists() && earlier_file.exists() { earlier_file } else { file };
+
+        let unreadable = |error: &dyn std::fmt::Display| CliError(format!("--against {}: {error}", file.display()));
         match std::fs::read(&file) {
             Ok(bytes) => {
-                let earlier: EarlierCampaign = serde_json::from_slice(&bytes).map_err(|error| trouble(&error))?;
+                let earlier: EarlierCampaign = serde_json::from_slice(&bytes).map_err(|error| unreadable(&error))?;
                 let failures = file.parent().map(|folder| failures_in(folder, &earlier.kept)).unwrap_or_default();
                 let causes = with_kept(&earlier.causes, &earlier.kept);
                 Ok(Some(EarlierCampaign { path: path.to_owned(), causes, failures, ..earlier }))
@@ -56,7 +61,7 @@ impl EarlierCampaign {
                 warn(format_args!("{} does not exist yet: there is nothing to compare with", file.display()));
                 Ok(None)
             }
-            Err(error) => Err(trouble(&error)),
+            Err(error) => Err(unreadable(&error)),
         }
     }
 

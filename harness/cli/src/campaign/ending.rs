@@ -108,6 +108,7 @@ impl Ending<'_> {
         let finding = self.take_findings(&mut failures, reports);
         let finding =
             finding.or_else(|| self.runs.kept().iter().find(|kept| kept.finding.is_some()).map(KeptResult::text));
+
         let mut notes = kept::lines(self.runs.kept());
         if let Some((differences, earlier)) = since {
             let earlier = earlier.display();
@@ -117,16 +118,22 @@ impl Ending<'_> {
             });
             notes.extend(differences.iter().take(CHANGES).map(|line| format!("  {line}")));
             let more = differences.len().saturating_sub(CHANGES);
-            notes.extend((more > 0).then(|| format!("  {more} more with --verbose")));
+            if more > 0 {
+                notes.push(format!("  {more} more with --verbose"));
+            }
         }
+
         notes.extend(real::notes(self.runs));
         notes.extend(self.runs.unexercised_note());
         notes.extend(summary.interruption(out.is_some()));
-        notes.extend(self.exclusions.iter().chain(&self.advice).filter(|_| summary.status() == Status::Held).cloned());
+        if summary.status() == Status::Held {
+            notes.extend(self.exclusions.iter().chain(&self.advice).cloned());
+        }
         notes.extend(out.map(|out| format!("Report  {}", out.join(INDEX).display())));
-        let repeated =
+
+        let with_shortest_replay =
             |run: &RunRecord| RunRecord { replay: ReplayCommand::shortest(run).line(program()), ..run.clone() };
-        let failures: Vec<RunRecord> = failures.iter().map(repeated).collect();
+        let failures: Vec<RunRecord> = failures.iter().map(with_shortest_replay).collect();
         let failures: Vec<&RunRecord> = failures.iter().collect();
         let overview = Overview { runs: self.runs, failures: &failures, finding: finding.as_deref(), notes: &notes };
         let has_passed = status == Status::Held && self.runs.listed().iter().all(|run| run.defect.is_none());
@@ -268,15 +275,18 @@ impl<'a> Summary<'a> {
         self.interrupted.then(|| format!("interrupted after {} of {planned}{rest}", self.runs))
     }
 
+    /// Prints the table of all runs, the notes on the campaign, and a line of totals.
     fn print(&self, runs: &Tally, since: Option<(&[String], &Path)>, exclusions: Option<&str>, out: Option<&Path>) {
         self.kept.iter().map(KeptResult::text).for_each(print);
         print(terminal::table(runs));
         print("");
         self.evidence.into_iter().flat_map(Evidence::lines).for_each(print);
+
         let reached: Vec<String> = self.reach.iter().map(|(mark, times)| format!("{mark} {times}")).collect();
         if !reached.is_empty() {
             print(terminal::listed("reached ", 9, &reached.join(", ")));
         }
+
         if let Some((differences, earlier)) = since {
             let earlier = visible(&earlier.display().to_string());
             match differences {
@@ -284,6 +294,7 @@ impl<'a> Summary<'a> {
                 differences => print(format_args!("since {earlier}:\n  {}", differences.join("\n  "))),
             }
         }
+
         runs.unexercised_note().as_deref().into_iter().chain(exclusions).for_each(|note| print(visible(note)));
         self.shortfalls.iter().for_each(|sentence| print(format_args!("too little was tested: {sentence}")));
         self.weaknesses.iter().for_each(print);
@@ -291,10 +302,11 @@ impl<'a> Summary<'a> {
         if let Some(interruption) = self.interruption(out.is_some()) {
             print(interruption);
         }
+
         let rate = self.runs as f64 / self.seconds.max(0.001);
-        let place = out.map(|out| format!("; {}", out.join(INDEX).display())).unwrap_or_default();
+        let report = out.map(|out| format!("; {}", out.join(INDEX).display())).unwrap_or_default();
         print_line(format_args!(
-            "{}, {} failing ({}), {} undecided, {:.1} s, {rate:.1} runs/s{place}",
+            "{}, {} failing ({}), {} undecided, {:.1} s, {rate:.1} runs/s{report}",
             plural(self.runs, "run"),
             self.invalid,
             plural(self.causes.len(), "cause"),

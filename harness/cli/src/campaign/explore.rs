@@ -34,6 +34,7 @@ pub(crate) struct ExploreArguments {
     out: PathBuf,
 }
 
+/// Searches the requested modes of a system, and reports the first violation of each.
 pub(crate) fn explore(arguments: &ExploreArguments, json: bool) -> Result<Status, CliError> {
     let explorers = explorers();
     let names: Vec<&str> = explorers.iter().map(|explorer| explorer.system().name.as_str()).collect();
@@ -43,11 +44,14 @@ pub(crate) fn explore(arguments: &ExploreArguments, json: bool) -> Result<Status
         .find(|explorer| explorer.system().name == name)
         .ok_or_else(|| unknown("system to explore", name, &names))?;
     let system = explorer.system();
-    let named = |name: &String| {
+
+    let defect_named = |name: &String| {
         let names: Vec<&str> = system.defects.iter().map(|defect| defect.name).collect();
         system.defects.iter().find(|defect| defect.name == name).ok_or_else(|| unknown("defect", name, &names))
     };
-    let defect = arguments.defect.as_ref().map(named).transpose()?;
+    let defect = arguments.defect.as_ref().map(defect_named).transpose()?;
+
+    // Without a requested mode, a defect selects its own.
     let explored = || system.modes.iter().filter(|mode| explorer.explores(mode));
     let asked = mode.or(defect.map(|defect| defect.mode));
     let modes: Vec<_> = explored().filter(|mode| asked.is_none_or(|asked| asked == mode.name)).collect();
@@ -55,12 +59,13 @@ pub(crate) fn explore(arguments: &ExploreArguments, json: bool) -> Result<Status
         let known: Vec<&str> = explored().map(|mode| mode.name.as_str()).collect();
         return Err(unknown("mode to explore", asked.unwrap_or_default(), &known));
     }
+
     let mut status = Status::Held;
     for mode in modes {
         if let Some((scope, found)) = search(&**explorer, mode, arguments, json) {
             status = Status::Broken;
             report(&**explorer, mode, arguments, (scope, &found), json)?;
-        } else if let (Some(defect), false) = (defect, json) {
+        } else if !json && let Some(defect) = defect {
             print(format_args!("the planted bug {} was not found; --states N searches further", defect.name));
         }
     }
@@ -82,14 +87,16 @@ fn search(
         };
         print(format_args!("{system} {}, judged by: {claims}", mode.name));
     }
+
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_header(["disturbances", "states", "moves", "depth", "searched"]);
     let mut violation = None;
     for scope in scopes(mode) {
-        let states = arguments.states as usize;
+        let max_states = arguments.states as usize;
         let Coverage { worlds, moves, depth, is_complete, found } =
-            explorer.explore(&mode.name, arguments.defect.as_deref(), scope, states);
+            explorer.explore(&mode.name, arguments.defect.as_deref(), scope, max_states);
+
         if json {
             print(json!({
                 "schema": "shakedown/explore/1", "system": system, "mode": mode.name, "defect": arguments.defect,
@@ -106,11 +113,13 @@ fn search(
             let [worlds, moves, depth] = [worlds.to_string(), moves.to_string(), depth.to_string()];
             table.add_row([scope.summary.to_owned(), worlds, moves, depth, searched.to_owned()]);
         }
+
         violation = found.map(|found| (scope, found));
         if violation.is_some() {
             break;
         }
     }
+
     if !json {
         print(table);
     }

@@ -194,6 +194,8 @@ fn defects(arguments: &HuntArguments, pairings: &[Box<dyn Pairing>]) -> Result<V
     if let Some(system) = wanted.filter(|system| !systems.contains(system)) {
         return Err(unknown("system", system, &systems));
     }
+
+    // A system occurs in several pairings, one for each workload.
     let mut all: Vec<(String, DefectInfo)> = Vec::new();
     for system in pairings.iter().map(|pairing| pairing.system()) {
         if wanted.is_none_or(|wanted| wanted == system.name) {
@@ -202,6 +204,7 @@ fn defects(arguments: &HuntArguments, pairings: &[Box<dyn Pairing>]) -> Result<V
             all.extend(new.into_iter().map(|defect| (system.name.clone(), defect)));
         }
     }
+
     if let Some(mode) = mode.flatten() {
         let modes: Vec<&str> = all.iter().map(|(_, defect)| defect.mode).collect::<BTreeSet<_>>().into_iter().collect();
         if !modes.contains(&mode) {
@@ -209,6 +212,7 @@ fn defects(arguments: &HuntArguments, pairings: &[Box<dyn Pairing>]) -> Result<V
         }
         all.retain(|(_, defect)| defect.mode == mode);
     }
+
     let names: Vec<&str> = all.iter().map(|(_, defect)| defect.name).collect();
     if let Some(defect) = arguments.defects.iter().find(|defect| !names.contains(&defect.as_str())) {
         return Err(unknown("defect", defect, &names));
@@ -244,23 +248,29 @@ fn look_for(
         replay: &campaign::replay,
         interrupted: &is_spent,
     };
-    let (mut cpu_seconds, mut bit) = (0.0, 0);
+
+    let mut cpu_seconds = 0.0;
+    let mut triggered_runs = 0;
     let records = campaign.run(&jobs, |judged, _| {
         cpu_seconds += judged.record.seconds;
-        bit += usize::from(judged.record.reach.get("defect-bit").is_some_and(|times| *times > 0));
+        triggered_runs += usize::from(judged.record.reach.get("defect-bit").is_some_and(|times| *times > 0));
         is_spent.store(cpu_seconds >= f64::from(arguments.budget), Ordering::Relaxed);
     });
+
+    // A failure counts only if the same seed passes without the defect.
     let failing = records.iter().find(|record| record.verdict == VerdictWord::Invalid);
-    let of = |record: &RunRecord| serving.iter().find(|pairing| pairing.workload() == record.workload).copied();
-    let verdict_without_defect =
-        failing.and_then(|record| verdict(of(record)?, &Scenario { defect: None, ..scenario.clone() }, record.seed));
-    let begun = ProcessTime::now();
-    let needs = failing.filter(|_| arguments.shrink).and_then(|record| {
-        let pairing = of(record)?;
+    let pairing_of = |record: &RunRecord| serving.iter().find(|pairing| pairing.workload() == record.workload).copied();
+    let verdict_without_defect = failing
+        .and_then(|record| verdict(pairing_of(record)?, &Scenario { defect: None, ..scenario.clone() }, record.seed));
+
+    let shrinking_began = ProcessTime::now();
+    let shrunk_plan = failing.filter(|_| arguments.shrink).and_then(|record| {
+        let pairing = pairing_of(record)?;
         let judged = pairing.run(pairing.draw(scenario, record.seed).ok()?).ok()?;
         let shrunk = shrink(pairing, judged, Effort { runs: 1_500, threads, interrupted: None })?;
         Some(shrunk.plan)
     });
+
     Hunted {
         schema: HUNT_SCHEMA.to_owned(),
         tester: tester.to_owned(),
@@ -269,14 +279,18 @@ fn look_for(
         difficulty: defect.difficulty,
         found: verdict_without_defect == Some(VerdictWord::Valid),
         runs: records.len(),
-        bit,
+        bit: triggered_runs,
         cpu_seconds,
         seed: failing.map(|record| record.seed),
         workload: failing.map(|record| record.workload.clone()),
         anomaly: failing.and_then(|record| record.anomalies.first()).map(|anomaly| anomaly.name.clone()),
-        shrink_cpu_seconds: needs.as_ref().map(|_| begun.elapsed().as_secs_f64()),
-        needs: needs.as_ref().map(|plan| [plan.operations(), plan.faults.len()]),
-        kinds: needs.into_iter().flat_map(|plan| plan.faults).map(|fault| fault.kind().name().to_owned()).collect(),
+        shrink_cpu_seconds: shrunk_plan.as_ref().map(|_| shrinking_began.elapsed().as_secs_f64()),
+        needs: shrunk_plan.as_ref().map(|plan| [plan.operations(), plan.faults.len()]),
+        kinds: shrunk_plan
+            .into_iter()
+            .flat_map(|plan| plan.faults)
+            .map(|fault| fault.kind().name().to_owned())
+            .collect(),
     }
 }
 
@@ -307,37 +321,42 @@ fn table(all: &[Hunted]) -> String {
         testers.entry(&hunted.tester).or_default().push(hunted);
         rows.entry((&hunted.tester, &hunted.system, &hunted.defect)).or_default().push(hunted);
     }
+
     for ((tester, system, defect), hunts) in &rows {
-        let first = hunts.iter().find(|hunted| hunted.found).unwrap_or(&hunts[0]);
+        let shown = hunts.iter().find(|hunted| hunted.found).unwrap_or(&hunts[0]);
         let times =
             |count: usize| if hunts.len() > 1 { format!(" ({count} of {} times)", hunts.len()) } else { String::new() };
-        let bit: usize = hunts.iter().map(|hunted| hunted.bit).sum();
-        let found = match (first.found, first.seed) {
-            (true, Some(seed)) => format!("{} seed {seed}", first.workload.as_deref().unwrap_or_default()),
+        let triggered_runs: usize = hunts.iter().map(|hunted| hunted.bit).sum();
+        let found = match (shown.found, shown.seed) {
+            (true, Some(seed)) => format!("{} seed {seed}", shown.workload.as_deref().unwrap_or_default()),
             (true, None) => "yes".to_owned(),
             (false, Some(_)) => "fails without the defect too".to_owned(),
-            (false, None) if bit == 0 => "– had no effect".to_owned(),
-            (false, None) => format!("– took effect in {bit}, not detected"),
+            (false, None) if triggered_runs == 0 => "– had no effect".to_owned(),
+            (false, None) => format!("– took effect in {triggered_runs}, not detected"),
         };
-        let by = if testers.len() > 1 { format!("{tester}: ") } else { String::new() };
+        let tester_prefix = if testers.len() > 1 { format!("{tester}: ") } else { String::new() };
+
         let cells = [
             (*defect).to_owned(),
             (*system).to_owned(),
-            first.difficulty.to_string(),
-            by + &found + &times(hunts.iter().filter(|hunted| hunted.found).count()),
+            shown.difficulty.to_string(),
+            tester_prefix + &found + &times(hunts.iter().filter(|hunted| hunted.found).count()),
             spread(hunts, |hunted| hunted.runs as f64, 0),
             spread(hunts, |hunted| hunted.cpu_seconds, 1),
-            first.anomaly.clone().unwrap_or_default(),
-            first.needs.map(|[operations, faults]| format!("{operations} op, {faults} f")).unwrap_or_default(),
-            first.shrink_cpu_seconds.map(|seconds| format!("{seconds:.1} CPU s")).unwrap_or_default(),
+            shown.anomaly.clone().unwrap_or_default(),
+            shown.needs.map(|[operations, faults]| format!("{operations} op, {faults} f")).unwrap_or_default(),
+            shown.shrink_cpu_seconds.map(|seconds| format!("{seconds:.1} CPU s")).unwrap_or_default(),
         ];
         table.add_row(cells.map(|cell| visible(&cell)));
     }
+
+    // These columns hold numbers.
     for column in [2, 4, 5, 8] {
         if let Some(column) = table.column_mut(column) {
             column.set_cell_alignment(CellAlignment::Right);
         }
     }
+
     let sentences: Vec<String> = testers.iter().map(|(tester, hunted)| visible(&sentence(tester, hunted))).collect();
     format!("{table}\n\n{}", sentences.join("\n"))
 }

@@ -100,11 +100,13 @@ fn folders_in(parent: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir())).map(|entry| entry.path())
 }
 
+/// Runs a test, and returns the exit status that Maelstrom would.
 fn test(arguments: &TestArguments, json: bool) -> ExitCode {
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
     let seed = arguments.seed.unwrap_or(now.subsec_micros()).into();
     let seeds = arguments.seeds.as_deref().map_or(Ok(seed..seed + 1), seeds::range);
     let time = chrono::DateTime::from_timestamp_nanos(now.as_nanos() as i64).format("%Y%m%dT%H%M%S%.3fZ").to_string();
+
     let status =
         match seeds.and_then(|seeds| Ok((Maelstrom::new(arguments.options.clone().with_values_of_run())?, seeds))) {
             Ok((test, seeds)) => {
@@ -114,6 +116,7 @@ fn test(arguments: &TestArguments, json: bool) -> ExitCode {
             }
             Err(error) => Err((USAGE, error)),
         };
+
     ExitCode::from(match status {
         Ok(VerdictWord::Valid) => 0,
         Ok(VerdictWord::Invalid) => 1,

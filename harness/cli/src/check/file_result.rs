@@ -160,22 +160,27 @@ impl FileResult {
             let level = if self.is_fingerprint() { "at every level" } else { self.checked.consistency.name() };
             lines.push(format!("  checked as {model}, {level} ({guessed})"));
         }
+
         lines.extend(reading::lines(&self.checked.reading));
         lines.extend(
             self.checked.history.notes().iter().map(|note| terminal::wrapped(&format!("note: {}", visible(note)))),
         );
-        if let (Some(counts), true) = (self.checked.counts.sentence(), verdict.anomalies().is_empty()) {
+        if let Some(counts) = self.checked.counts.sentence()
+            && verdict.anomalies().is_empty()
+        {
             lines.push(terminal::wrapped(&counts));
         }
         lines.extend(self.readable_hints().map(|hint| terminal::wrapped(&hint)));
-        let reads = self.checked.answer.unrecorded_reads();
-        if reads > 0 {
-            let (returned, were) = match reads {
+
+        let nil_reads = self.checked.answer.unrecorded_reads();
+        if nil_reads > 0 {
+            let (returned, were) = match nil_reads {
                 1 => ("1 read returned nil, which no register held: it counts as".to_owned(), "was"),
                 more => (format!("{more} reads returned nil, which no register held: they count as"), "were"),
             };
             lines.push(format!("  {returned} not recorded, and {were} not checked"));
         }
+
         let figures = self.checked.answer.figures().iter().map(|(name, count)| match Measure::from_figure(name) {
             Measure { name, unit: Unit::Nanoseconds, .. } => format!("{name} {:.3} s", *count as f64 / 1e9),
             _ => format!("{name} {count}"),
@@ -184,6 +189,7 @@ impl FileResult {
         if !figures.is_empty() {
             lines.push(terminal::wrapped(&figures.join(", ")));
         }
+
         let anomalies = verdict.anomalies();
         let strongest = self.checked.answer.fingerprint().strongest();
         let has_levels = !strongest.is_empty() || self.checked.answer.fingerprint().undecided().next().is_some();
@@ -192,6 +198,7 @@ impl FileResult {
         } else if let Verdict::Unknown(undecided) = verdict {
             lines.push(terminal::wrapped(&undecided.reason));
         }
+
         let proofs = distinct_proofs(anomalies);
         lines.extend(proofs.iter().take(SHOWN).flat_map(|proof| self.lines_of(proof)));
         if proofs.len() > SHOWN && self.all_wrong.is_none() {
@@ -201,6 +208,7 @@ impl FileResult {
             ));
         }
         lines.extend(self.all_wrong.iter().flat_map(|all| self.lines_of_all(all)));
+
         if !self.is_fingerprint() && !anomalies.is_empty() && !strongest.is_empty() {
             lines.push(terminal::wrapped(&format!("known to hold: {}", names_of(&strongest))));
         }

@@ -61,21 +61,27 @@ impl Rules for Locks {
         let judged: Vec<(Rule, Result<Judgement, String>)> =
             self.rules.iter().map(|rule| (*rule, judge_rule(*rule).map_err(str::to_owned))).collect();
         refuse_undecidable(self.asked, &judged)?;
+
         let judgements = judged.iter().filter_map(|(_, judgement)| judgement.as_ref().ok());
         let anomalies = Vec::from_iter(judgements.flat_map(|judgement| judgement.verdict.anomalies()));
         let beginning = log.entries.iter().map(|entry| entry.at).min().unwrap_or(0);
-        let reads = (log.plain_reads() > 0)
-            .then(|| format!("no rule judges the {} without a token", plural(log.plain_reads(), "read")));
-        let locks = Some(log.locks().count())
-            .filter(|locks| *locks > 1)
-            .map(|locks| format!("the log has {locks} locks, each judged alone"));
+
+        let mut notes = Vec::new();
+        if log.plain_reads() > 0 {
+            notes.push(format!("no rule judges the {} without a token", plural(log.plain_reads(), "read")));
+        }
+        let locks = log.locks().count();
+        if locks > 1 {
+            notes.push(format!("the log has {locks} locks, each judged alone"));
+        }
+
         Ok(RuleResults {
             model: MODEL,
             asked: self.asked,
             must_decide: self.rules.clone(),
             operations: log.entries.len(),
             successes: log.entries.len(),
-            notes: reads.into_iter().chain(locks).collect(),
+            notes,
             proofs: anomalies.iter().map(|anomaly| proof(log, anomaly, beginning)).collect(),
             drawn: self.draws.then(|| drawn(log, &anomalies)),
             judged,

@@ -128,6 +128,7 @@ impl Rules for Request {
     fn judge(&self, log: &RequestLog) -> Result<RuleResults, CliError> {
         let begin = log.beginning();
         let nanoseconds = |time: Duration| time.as_nanos() as u64;
+        // `--trigger` overrides the trigger that the log states.
         let trigger = match &self.trigger {
             Some(When::After(times)) => {
                 let [start, end] = times.map(|time| begin.saturating_add(nanoseconds(time)));
@@ -136,13 +137,16 @@ impl Rules for Request {
             Some(When::Dates([start, end])) => Some(Trigger { start: *start, end: Some(*end) }),
             None => log.trigger,
         };
-        let all = RULES.into_iter().filter(|rule| self.rule.is_none_or(|only| only == *rule));
+
+        let rules = RULES.into_iter().filter(|rule| self.rule.is_none_or(|only| only == *rule));
         let judged: Vec<(Rule, Result<Judgement, String>)> =
-            all.map(|rule| (rule, self.judge_rule(rule, log, trigger))).collect();
+            rules.map(|rule| (rule, self.judge_rule(rule, log, trigger))).collect();
         refuse_undecidable(self.rule, &judged)?;
-        let proofs = judged.iter().filter_map(|(_, judgement)| judgement.as_ref().ok());
-        let anomalies = proofs.flat_map(|judgement| judgement.verdict.anomalies());
+
+        let judgements = judged.iter().filter_map(|(_, judgement)| judgement.as_ref().ok());
+        let anomalies = judgements.flat_map(|judgement| judgement.verdict.anomalies());
         let proofs = anomalies.map(|anomaly| proof(log, anomaly)).collect();
+
         let must_decide = |rule: &Rule| {
             self.rule == Some(*rule) || *rule == RECOVERS || *rule == BREAKER_OPENS && self.breaker.is_some()
         };
@@ -185,24 +189,28 @@ fn proof(log: &RequestLog, anomaly: &Anomaly) -> Vec<(u32, String)> {
 
 /// Parses the time of the trigger.
 fn when(text: &str) -> Result<When, CliError> {
-    let trouble = |problem: &str| CliError(format!("--trigger {text}: {problem}"));
-    let (start, end) = text.split_once("..").ok_or_else(|| trouble("expected a beginning and an end: 10s..25s"))?;
+    let invalid = |problem: &str| CliError(format!("--trigger {text}: {problem}"));
+    let (start, end) = text.split_once("..").ok_or_else(|| invalid("expected a beginning and an end: 10s..25s"))?;
     if end.trim().is_empty() {
-        return Err(trouble("the trigger never ends, so nothing can recover from it: expected an end, as in 10s..25s"));
+        return Err(invalid("the trigger never ends, so nothing can recover from it: expected an end, as in 10s..25s"));
     }
+
+    // Only dates contain `-` or `:`. Anything else is a duration, such as `10s`.
     let dates = [start, end].map(|date| {
         let is_date = date.contains(['-', ':']);
-        is_date.then(|| date_of(date.trim()))?
+        if is_date { date_of(date.trim()) } else { None }
     });
+
     let (when, is_ordered) = match dates {
         [Some(start), Some(end)] => (When::Dates([start, end]), start < end),
         [None, None] => {
-            let (start, end) = (time("--trigger", start)?, time("--trigger", end)?);
+            let start = time("--trigger", start)?;
+            let end = time("--trigger", end)?;
             (When::After([start, end]), start < end)
         }
-        _ => return Err(trouble("expected two times after the first request, or two dates")),
+        _ => return Err(invalid("expected two times after the first request, or two dates")),
     };
-    if is_ordered { Ok(when) } else { Err(trouble("it ends before it begins")) }
+    if is_ordered { Ok(when) } else { Err(invalid("it ends before it begins")) }
 }
 
 /// Parses the settings of circuit breakers: `5/10s/5s`.

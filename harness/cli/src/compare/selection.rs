@@ -224,12 +224,14 @@ fn named<'a>(name: &str, all: &[Mode<'a>]) -> Result<Vec<Mode<'a>>, CliError> {
     if modes.is_empty() {
         let mut systems: Vec<&str> = all.iter().map(|(pairing, _)| pairing.system().name.as_str()).collect();
         systems.dedup();
-        let of_mode = all.iter().find(|(_, mode)| mode.name == system);
-        return Err(match of_mode {
+        // The user may have written `log` for `raft-kv/log`.
+        let mode_of_that_name = all.iter().find(|(_, mode)| mode.name == system);
+        return Err(match mode_of_that_name {
             Some((pairing, _)) => CliError(format!("{system} is a mode: write {}/{system}", pairing.system().name)),
             None => unknown("system", system, &systems),
         });
     }
+
     let names: Vec<&str> = modes.iter().map(|(_, mode)| mode.name.as_str()).collect();
     match mode {
         Some(mode) if !names.contains(&mode) => {

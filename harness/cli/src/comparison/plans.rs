@@ -144,8 +144,9 @@ impl Adapter for SamePlans<'_> {
 
     fn plan(&self, scenario: &Scenario, seed: u64, _: &Profile) -> Result<Plan, PlanError> {
         let mut plan = draw_calm(self.0, scenario, seed)?;
-        let (mode, has_open_load, stop_ms) =
-            (self.system().mode(&plan.system.mode), self.0.has_open_load(), plan.stop_ms);
+        let mode = self.system().mode(&plan.system.mode);
+        let has_open_load = self.0.has_open_load();
+        let stop_ms = plan.stop_ms;
         match scenario.rollout().zip(mode) {
             Some((rollout, mode)) => {
                 let nodes = &plan.nodes;
@@ -155,12 +156,14 @@ impl Adapter for SamePlans<'_> {
             }
             None => plan.faults = numbered(has_open_load.then(|| empty_caches(&plan.nodes, stop_ms)), seed),
         }
+
         let rollout = scenario.rollout().map(|rollout| format!("-{}", rollout.name())).unwrap_or_default();
         plan.name =
             format!("{}-{}-{}-{seed}{rollout}-compared", plan.system.name, plan.system.mode, plan.workload.name);
         if has_open_load {
             return Ok(plan);
         }
+
         // Clients that wait for their answers would send few requests during an outage, and so hide it.
         for client in &mut plan.clients {
             let interval_ms = stop_ms / client.operations.len().max(1) as u64;

@@ -30,19 +30,22 @@ impl Harm {
 
     /// Adds a run. A request is harmed if it fails, or if its answer takes too long.
     pub(crate) fn add(&mut self, judged: &JudgedRun) {
-        let (faults, healed) = (&judged.record.applied_faults, judged.record.phases.healed);
+        let faults = &judged.record.applied_faults;
+        let healed = judged.record.phases.healed;
         let Some(began) = faults.iter().filter_map(|fault| fault.began).min() else { return };
+
         // An outage may last until the end.
-        let mut answers = vec![began, healed];
+        let mut answer_times = vec![began, healed];
         for operation in judged.execution.history.operations() {
             let Some(at) = operation.invoked_at().filter(|at| (began..healed).contains(at)) else { continue };
             let in_time = answered(&operation).filter(|end| end - at <= PATIENCE);
             self.requests += 1;
             self.harmed += usize::from(in_time.is_none());
-            answers.extend(in_time);
+            answer_times.extend(in_time);
         }
-        answers.sort_unstable();
-        self.gaps.extend(answers.windows(2).map(|pair| pair[1] - pair[0]).max());
+        answer_times.sort_unstable();
+        self.gaps.extend(answer_times.windows(2).map(|pair| pair[1] - pair[0]).max());
+
         let mut failures = judged.execution.trace.iter().filter(|event| event.event == FAILED).map(|event| event.time);
         if let Some(first) = failures.next() {
             self.bad.push(failures.next_back().unwrap_or(first) - first);

@@ -162,17 +162,20 @@ impl Measured {
             (busy.messages as f64 - idle_per_step * busy.steps as f64).max(0.0) / operations;
         record.syncs_per_operation = busy.syncs as f64 / operations;
         record.bytes_per_operation = busy.bytes as f64 / operations;
+
         let first_served = percentile(&sorted(self.firsts.into_iter()), 50);
         record.first_served_ms = first_served.map(|time| (time / self.steps_per_ms) as f64 / 1e6);
         let calm = Selection::new(self.calm, DEADLINE_MS);
         record.calm = calm.record();
         record.writes = ServiceRecord { asked: 0, served: 0, ..calm.only(|request| !request.is_read).record() };
         record.rollout = self.harm.map(Harm::finish);
-        for (name, of_seeds) in self.figures {
-            let counts = sorted(of_seeds.into_values());
+
+        for (name, count_by_seed) in self.figures {
+            let counts = sorted(count_by_seed.into_values());
             record.most.extend(counts.last().map(|most| (name.clone(), *most)));
             record.figures.extend(percentile(&counts, 50).map(|median| (name, median)));
         }
+
         record.guarantees = self.guarantees.finish();
         record
     }

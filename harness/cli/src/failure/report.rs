@@ -118,14 +118,16 @@ fn export_failures(folder: &Path, form: Form) -> Result<PathBuf, CliError> {
     };
     warn_of_gaps(&journal);
     let mut runs = found(journal.runs, &journal.campaign, folder);
+
     // Both formats need a file. Without a suite, that is the run's plan, or its line after the journal's header.
     for (run, line) in runs.iter_mut().zip(2..) {
         if run.place.is_none() && run.verdict != VerdictWord::Valid {
-            let plan = run.directory.as_ref().map(|kept| (Path::new(kept).join("plan.json"), 1));
+            let plan = run.directory.as_ref().map(|directory| (Path::new(directory).join("plan.json"), 1));
             let (file, line) = plan.unwrap_or_else(|| (folder.join(JOURNAL), line));
             run.place = Some(Place { file: path_in_repository(&file), line });
         }
     }
+
     let reduced: Vec<_> = runs.iter().filter_map(stored_reduction).collect();
     let reports = Reports::new(&reduced, program());
     let (name, text) = match form {

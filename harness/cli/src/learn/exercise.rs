@@ -31,14 +31,17 @@ pub(super) fn run(number: usize) -> Result<Status, CliError> {
         number if number <= EXERCISES.len() => number..=number,
         _ => return Err(CliError(format!("there are {} exercises", EXERCISES.len()))),
     };
-    let asks = stdin().is_terminal();
-    if asks || number == 0 {
+
+    let is_interactive = stdin().is_terminal();
+    if is_interactive || number == 0 {
         for (_, level) in CHOICES {
             print(format_args!("{:<13} {}", level.name(), level.summary()));
         }
         print("");
     }
-    let (mut asked, mut right) = (0, 0);
+
+    let mut asked = 0;
+    let mut right = 0;
     for number in chosen {
         let history = history::read("exercise", EXERCISES[number - 1].as_bytes())?;
         print(format_args!("Exercise {number} of {}. All keys are nil at first.\n", EXERCISES.len()));
@@ -50,19 +53,22 @@ pub(super) fn run(number: usize) -> Result<Status, CliError> {
         if has(Outcome::Fail) {
             print("\n  failed: the write did not happen, and never will");
         }
+
         let (strongest, reason) = judge(&history)?;
-        if asks {
+        if is_interactive {
             print("\nWhich is the strongest guarantee that holds? (l)inearizable, (s)equential, (c)ausal, (n)one:");
             let Some(answer) = answer()? else { break };
             asked += 1;
             right += usize::from(answer == letter(strongest));
             print(if answer == letter(strongest) { "Right." } else { "No." });
         }
+
         let name = strongest.map_or("neither linearizable nor sequential nor causal", Level::name);
         print(format_args!("\n  It is {name}."));
         reason.iter().for_each(|reason| print(wrapped(reason)));
         print("");
     }
+
     if asked > 1 {
         print(format_args!("{right} of {asked} right"));
     }

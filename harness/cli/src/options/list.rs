@@ -126,27 +126,33 @@ fn mode_named(name: &str) -> Result<String, CliError> {
 
 /// Returns the kind and the system to list. Both may be given in any order.
 fn selection(arguments: &ListArguments) -> Result<(Option<What>, Option<String>), CliError> {
+    // A name such as `raft-kv/log` selects one mode.
     if let (Some(name), None) = (arguments.what.as_ref().filter(|name| name.contains('/')), &arguments.system) {
         return Ok((Some(What::Modes), Some(mode_named(name)?)));
     }
+
     let systems: Vec<String> = items(What::Systems).into_iter().map(|item| item.name).collect();
     let systems: Vec<&str> =
         systems.iter().map(String::as_str).chain(shakedown_processes::INCLUDED.map(|(name, _)| name)).collect();
     let kinds: Vec<String> = What::value_variants().iter().map(What::name).collect();
     let kinds: Vec<&str> = kinds.iter().map(String::as_str).collect();
+
     let is_system = |name: Option<&str>| name.is_some_and(|name| systems.contains(&name));
     let (kind, system) = match (arguments.what.clone(), arguments.system.clone()) {
         (first, second) if is_system(first.as_deref()) => (second, first),
         given => given,
     };
+
+    // A single unknown word may be a misspelled kind or a misspelled system.
     let kind = match kind {
         None => None,
         Some(name) => {
             let known = What::from_str(&name, false).ok();
-            let all = if system.is_none() { [&kinds[..], &systems[..]].concat() } else { kinds };
-            Some(known.ok_or_else(|| unknown("kind", &name, &all))?)
+            let candidates = if system.is_none() { [&kinds[..], &systems[..]].concat() } else { kinds };
+            Some(known.ok_or_else(|| unknown("kind", &name, &candidates))?)
         }
     };
+
     match system {
         Some(name) if !systems.contains(&&*name) => Err(unknown("system", &name, &systems)),
         system => Ok((kind, system)),

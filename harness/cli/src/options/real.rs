@@ -179,25 +179,29 @@ pub(crate) fn notes(runs: &Tally) -> Vec<String> {
     for (run, count) in runs.weighted().filter(|(run, _)| run.has_programs()) {
         modes.entry((&run.system, &run.mode)).or_default().push((run, count));
     }
+
     let mut lines = Vec::new();
     for ((system, mode), runs) in &modes {
-        let all: usize = runs.iter().map(|(_, count)| count).sum();
+        let run_count: usize = runs.iter().map(|(_, count)| count).sum();
+        // For each anomaly: the number of its runs, and the first example with its run.
         let mut seen = BTreeMap::new();
         for (run, count) in runs {
             for (name, anomaly) in run.allowed_anomalies() {
                 seen.entry(name).or_insert((0, anomaly, run)).0 += count;
             }
         }
-        lines.extend(missed_waits(runs, &format!("{} of {system}/{mode}", plural(all, "run"))));
+        lines.extend(missed_waits(runs, &format!("{} of {system}/{mode}", plural(run_count, "run"))));
+
         let mut pages = Vec::new();
         for (name, (count, anomaly, run)) in seen {
             lines.push(format!(
                 "SEEN    {name} in {count} of {} of {system}/{mode}, which allows it",
-                plural(all, "run")
+                plural(run_count, "run")
             ));
             lines.extend(wrapped(&anomaly).lines().map(|line| format!("    {line}")));
             pages.extend(run.directory.as_ref().filter(|folder| !pages.contains(folder)));
         }
+
         lines.extend(reasons_for_undecided(runs));
         lines.extend(final_state(runs));
         lines.extend(exits(runs));
@@ -217,16 +221,23 @@ pub(crate) fn notes(runs: &Tally) -> Vec<String> {
         lines.extend(worst.and_then(logs));
         lines.extend(pages.iter().map(|folder| format!("Report  {folder}/report.html")));
     }
+
     if modes.values().flatten().any(|(run, _)| !run.is_real()) {
         lines.extend(probe_lines(runs).iter().flat_map(|(label, words)| labelled(label, words)));
         lines.extend(unreached(runs));
     }
-    let sum = |of: fn(&Outcomes) -> usize| modes.values().flatten().map(|(run, _)| of(&run.operations)).sum::<usize>();
-    let (ok, fail, info) = (sum(|all| all.ok), sum(|all| all.fail), sum(|all| all.info));
+
+    let sum =
+        |count: fn(&Outcomes) -> usize| modes.values().flatten().map(|(run, _)| count(&run.operations)).sum::<usize>();
+    let ok = sum(|outcomes| outcomes.ok);
+    let fail = sum(|outcomes| outcomes.fail);
+    let info = sum(|outcomes| outcomes.info);
     let is_complete = !modes.is_empty() && runs.listed().len() == runs.totals().runs;
-    // A pass counts its operations in the lines of its worth.
+    // The summary of a pass already counts its operations.
     let has_passed = runs.with_verdict(VerdictWord::Valid) == runs.totals().runs;
-    lines.extend((is_complete && !has_passed).then(|| format!("Operations: {ok} ok, {fail} fail, {info} info")));
+    if is_complete && !has_passed {
+        lines.push(format!("Operations: {ok} ok, {fail} fail, {info} info"));
+    }
     if modes.values().flatten().any(|(run, _)| run.is_real()) {
         lines.push("Runs in real time do not repeat: `replay` and `shrink` run their plans several times".to_owned());
     }

@@ -15,12 +15,15 @@ pub(crate) fn regions(sizes: Option<&str>, rtt: Option<&str>, nodes: Option<u32>
             None => Ok(None),
         };
     };
+
     let sizes = self::sizes(sizes)?;
     let names: Vec<&str> = sizes.iter().map(|(name, _)| *name).collect();
     let mut regions = Regions::new(sizes);
+    // The round trips are still missing, so only errors in the regions count here.
     if let Err(RegionsError::Regions(problem)) = regions.check() {
         return Err(CliError(format!("--regions: {problem}")));
     }
+
     for item in items(rtt.unwrap_or_default()) {
         let invalid = |problem: String| CliError(format!("--rtt {item:?}: {problem}"));
         let expected = || invalid("expected two regions and a time with its unit, such as eu-us=80ms".to_owned());
@@ -30,6 +33,7 @@ pub(crate) fn regions(sizes: Option<&str>, rtt: Option<&str>, nodes: Option<u32>
         regions = regions.rtt(one, other, Duration::from_millis(time));
     }
     regions.check().map_err(|problem| CliError(format!("--rtt: {problem}")))?;
+
     match nodes {
         Some(nodes) if nodes as usize != regions.nodes() => {
             let total = regions.nodes();

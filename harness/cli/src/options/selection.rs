@@ -196,7 +196,9 @@ pub(crate) fn wanted<'a>(
     let arguments = &arguments.with_mode_apart()?;
     let regions = regions(arguments.regions.as_deref(), arguments.rtt.as_deref(), arguments.nodes)?;
     let network = arguments.network.as_deref().map(network_named).transpose()?;
-    let (mut selected, mut refusals) = (Vec::new(), Vec::new());
+
+    let mut selected = Vec::new();
+    let mut refusals = Vec::new();
     for (pairing, mut scenario) in combinations(arguments, pairings)? {
         if let Some((regions, mode)) = regions.as_ref().zip(pairing.system().mode(&scenario.mode)) {
             if let Some(problem) = placement::refusal(regions, pairing, mode, scenario.defect.as_deref()) {
@@ -206,6 +208,7 @@ pub(crate) fn wanted<'a>(
             // The regions state the number of nodes, in the name and the command of a run too.
             scenario.nodes = None;
         }
+
         let pairing = Deployed::new(pairing, regions.clone())
             .with_longer_timeouts()
             .with_network(network.unwrap_or_default())
@@ -214,6 +217,7 @@ pub(crate) fn wanted<'a>(
         pairing.draw(&Scenario { clients: 1, operations: Some(1), ..scenario.clone() }, 0)?;
         selected.push((pairing, scenario));
     }
+
     match refusals.into_iter().next() {
         Some(problem) if selected.is_empty() || arguments.system.is_some() => Err(CliError(problem)),
         _ => Ok(selected),

@@ -101,20 +101,22 @@ impl Engine {
     }
 }
 
-/// `parser` is that of the whole program. It checks the options of the campaign.
+/// Prints the configuration of a CI job. `parser` is that of the whole program, and checks the campaign's options.
 pub(crate) fn ci(arguments: &CiArguments, parser: Command) -> Result<Status, CliError> {
-    let (run, most) = (&arguments.run, arguments.engine.most_shards());
+    let most = arguments.engine.most_shards();
     if arguments.shards > most {
         return Err(CliError(format!(
             "--shards {}: this service runs at most {most} jobs of a matrix",
             arguments.shards
         )));
     }
+
     let template = arguments.engine.template(arguments.tests)?;
-    let run = match &run[..] {
+    let run = match &arguments.run[..] {
         [] if !arguments.tests => CAMPAIGN.map(str::to_owned).to_vec(),
         run => run.to_vec(),
     };
+
     if arguments.git.is_some() && !arguments.engine.has_checkout() {
         return Err(CliError("--git is for github and gitlab".to_owned()));
     }
@@ -124,11 +126,13 @@ pub(crate) fn ci(arguments: &CiArguments, parser: Command) -> Result<Status, Cli
     if arguments.engine.has_checkout() && run.iter().any(|word| word.starts_with("--seed-offset")) {
         return Err(CliError("--seed-offset differs between nights, and the job sets it".to_owned()));
     }
+
     let campaign = if arguments.tests { None } else { Some(check_campaign(&run, parser)?) };
     let projects = campaign.as_ref().map(compose_projects).unwrap_or_default();
     warn_of_missing_server(arguments, &run, !projects.is_empty());
     warn_of_missing_files(arguments, campaign.as_ref().and_then(|campaign| campaign.suite.as_deref()));
-    let list: Vec<String> = (1..=arguments.shards).map(|part| part.to_string()).collect();
+
+    let shards: Vec<String> = (1..=arguments.shards).map(|part| part.to_string()).collect();
     let is_simulated = !projects.is_empty() || campaign.as_ref().is_some_and(simulates);
     let [pod, container, runner] = if is_simulated { RIGHTS_TO_SIMULATE } else { [""; 3] };
     print(fill(
@@ -144,7 +148,7 @@ pub(crate) fn ci(arguments: &CiArguments, parser: Command) -> Result<Status, Cli
             ("@RUNNER_RIGHTS@", runner),
             ("@SEEDS@", &arguments.seeds.to_string()),
             ("@PARTS@", &arguments.shards.to_string()),
-            ("@LIST@", &list.join(", ")),
+            ("@LIST@", &shards.join(", ")),
         ],
     ));
     Ok(Status::Held)

@@ -79,6 +79,7 @@ pub(crate) fn write<E: Explored>(
         late: Vec::new(),
         clients,
     };
+
     if let Some((slow, bound)) = found.variant.slow {
         script.add_drift(slow, bound);
     }
@@ -86,14 +87,17 @@ pub(crate) fn write<E: Explored>(
         let sides = vec![vec![plan.nodes[usize::from(node)].clone()]];
         script.faults.push(fault_at(0, LASTING_MS, FaultKind::Partition(Partition { sides })));
     }
+
     for step in &found.moves {
         let before = world.time();
         script.add(system, &world, *step)?;
-        let waited: Vec<bool> = (0..script.clients.len() as u8).map(|client| world.is_waiting(client)).collect();
+        let was_waiting: Vec<bool> = (0..script.clients.len() as u8).map(|client| world.is_waiting(client)).collect();
         world.make(system, *step);
         script.now += milliseconds(world.time() - before);
-        for (client, waited) in (0..).zip(waited) {
-            if waited && !world.is_waiting(client) {
+
+        // A client's next operation is timed from its last answer.
+        for (client, was_waiting) in (0..).zip(was_waiting) {
+            if was_waiting && !world.is_waiting(client) {
                 script.clients[usize::from(client)].0 = script.now;
             }
         }
@@ -101,11 +105,13 @@ pub(crate) fn write<E: Explored>(
             script.now += REST_MS;
         }
     }
+
     let Script { now, mut faults, late, clients, .. } = script;
     faults.extend(late.into_iter().map(|late| late.fault));
     for (id, fault) in (0..).zip(&mut faults) {
         (fault.id, fault.seed) = (id, id.into());
     }
+
     plan.clients = clients.into_iter().map(|(_, client)| client).collect();
     plan.faults = faults;
     plan.stop_ms = now + 300;

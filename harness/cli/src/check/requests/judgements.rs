@@ -22,28 +22,9 @@ impl Request {
     ) -> Result<Judgement, String> {
         let attempts = &log.attempts;
         if rule == RECOVERS {
-            let Some(trigger) = trigger else { return without_trigger(log) };
-            let options = RecoveryOptions { within: self.within, ..RecoveryOptions::after(trigger) };
-            let options = RecoveryOptions { omits_unanswered: log.omits_unanswered, ..options };
-            let judgement = recovers(attempts, &options);
-            let may_be_late = judgement.verdict == Verdict::Valid && self.timeout.is_none();
-            if let Some(latencies) = may_be_late.then(|| lasting_latency(attempts, &options)).flatten() {
-                let [before, after] = latencies.map(|latency| latency / 1_000_000);
-                let reason = format!(
-                    "requests succeed again, but many take about {after} ms instead of {before} ms. A server logs a success even \
-                     if its client has left: --timeout D says how long clients wait"
-                );
-                return Ok(Judgement { figures: judgement.figures, ..unknown_because(reason) });
-            }
-            return Ok(match decidable_within(log, &options) {
-                Some(time)
-                    if matches!(judgement.verdict, Verdict::Unknown(_)) && is_decided_within(log, &options, time) =>
-                {
-                    with_hint(judgement, &format!("--within {time}s asks for less time"))
-                }
-                _ => judgement,
-            });
+            return self.judge_recovery(log, trigger);
         }
+
         if rule == RETRIES_BOUNDED {
             return match log.retries {
                 RetriesShown::No if log.has(Field::Request) => {
@@ -58,6 +39,7 @@ impl Request {
                 }
             };
         }
+
         if rule == BREAKER_OPENS {
             let breaker = self.breaker.ok_or("--breaker 5/10s/5s says when the circuit breakers open")?;
             if log.retries == RetriesShown::ByCount {
@@ -70,19 +52,49 @@ impl Request {
             let hint = "--rename STATUS=failed counts a refusal such as 503 as a failure";
             return Ok(if may_be_failures { with_hint(judgement, hint) } else { judgement });
         }
+
         if rule == ISOLATED {
             return self.judge_isolation(log, trigger);
         }
+
         match log.has(Field::Deadline) || log.has(Field::Timeout) {
             true => Ok(deadline_kept(attempts)),
             false => Err("no request has a `deadline`".to_owned()),
         }
     }
 
+    fn judge_recovery(&self, log: &RequestLog, trigger: Option<Trigger>) -> Result<Judgement, String> {
+        let Some(trigger) = trigger else { return without_trigger(log) };
+        let options = RecoveryOptions { within: self.within, ..RecoveryOptions::after(trigger) };
+        let options = RecoveryOptions { omits_unanswered: log.omits_unanswered, ..options };
+        let judgement = recovers(&log.attempts, &options);
+
+        let may_be_late = judgement.verdict == Verdict::Valid && self.timeout.is_none();
+        if may_be_late && let Some(latencies) = lasting_latency(&log.attempts, &options) {
+            let [before, after] = latencies.map(|latency| latency / 1_000_000);
+            let reason = format!(
+                "requests succeed again, but many take about {after} ms instead of {before} ms. A server logs a success even \
+                 if its client has left: --timeout D says how long clients wait"
+            );
+            return Ok(Judgement { figures: judgement.figures, ..unknown_because(reason) });
+        }
+
+        // The log may end too early for the allowed time, but decide a shorter one.
+        Ok(match decidable_within(log, &options) {
+            Some(time)
+                if matches!(judgement.verdict, Verdict::Unknown(_)) && is_decided_within(log, &options, time) =>
+            {
+                with_hint(judgement, &format!("--within {time}s asks for less time"))
+            }
+            _ => judgement,
+        })
+    }
+
     fn judge_isolation(&self, log: &RequestLog, trigger: Option<Trigger>) -> Result<Judgement, String> {
         if !log.has(Field::Class) {
             return Err("no request has a `class`".to_owned());
         }
+
         let classes: BTreeSet<&str> = log.attempts.iter().map(|attempt| &*attempt.class).collect();
         let expected = ["critical", "batch"];
         let missing: Vec<&str> = expected.into_iter().filter(|class| !classes.contains(class)).collect();
@@ -93,6 +105,7 @@ impl Request {
                 found.join(", ")
             ));
         }
+
         let judgement = isolated(&log.attempts, &IsolationOptions::outside(trigger, self.within));
         let hint = "the trigger and the time to recover were left out; if the trigger was a burst of batch requests, judge \
                     without --trigger";

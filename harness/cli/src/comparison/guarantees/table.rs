@@ -99,6 +99,8 @@ pub(crate) fn names(system: &SystemInfo) -> Vec<&'static str> {
     let modes = built_in(&system.name).flat_map(|pairing| &pairing.system().modes).chain(&system.modes);
     let claims: Vec<Claim> = modes.flat_map(|mode| &mode.claims).copied().collect();
     let levels = || claims.iter().filter_map(|claim| claim.level());
+
+    // A system that is not built in counts as a store.
     let is_store = built_in(&system.name).any(|pairing| ["kv", "registers"].contains(&pairing.workload()))
         || built_in(&system.name).next().is_none();
     let mut names = match levels().next() {
@@ -111,6 +113,7 @@ pub(crate) fn names(system: &SystemInfo) -> Vec<&'static str> {
         Some(level) => vec![level.name(), WRITES_KEPT],
         None => Vec::new(),
     };
+
     for claim in &claims {
         if !names.contains(&claim.name()) {
             names.push(claim.name());

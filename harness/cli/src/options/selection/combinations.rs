@@ -227,28 +227,31 @@ fn nothing_to_run(
     }
     let modes = systems().flat_map(|system| &system.modes).map(|mode| mode.name.as_str());
     let defects = systems().flat_map(|system| &system.defects).map(|defect| defect.name);
-    let names = [
+    let options = [
         ("workload", &arguments.workload, workloads),
         ("defect", &arguments.defect, sorted(defects)),
         ("mode", &arguments.mode, sorted(modes)),
     ];
-    for (what, asked, known) in names {
+    for (what, asked, known) in options {
         if let Some(asked) = asked
             && !known.contains(&asked.as_str())
         {
             return unknown(what, asked, &known);
         }
     }
+
     not_upgraded.dedup();
     if !not_upgraded.is_empty() {
         return CliError(format!("--rollout: {}", not_upgraded.join(", ")));
     }
+
+    // Every name is known, so the combination is at fault.
     let is_of_mode =
         |pairing: &&&dyn Pairing| arguments.mode.as_ref().is_none_or(|mode| pairing.system().mode(mode).is_some());
     let served = sorted(of_system.iter().filter(is_of_mode).map(|pairing| pairing.workload()));
     let names: Vec<&str> = [&arguments.system, &arguments.mode].into_iter().flatten().map(String::as_str).collect();
-    let of = if names.is_empty() { String::new() } else { format!(" of {}", names.join(" ")) };
-    CliError(format!("nothing to run: the workloads{of} are {}", served.join(", ")))
+    let owner = if names.is_empty() { String::new() } else { format!(" of {}", names.join(" ")) };
+    CliError(format!("nothing to run: the workloads{owner} are {}", served.join(", ")))
 }
 
 /// Sorts names and removes duplicates.
