@@ -129,26 +129,30 @@ impl Scenario {
     pub fn run_name(&self, workload: &str, seed: impl Display) -> String {
         let usual = Scenario::new(&self.system, &self.mode);
         let mut name = format!("{}-{}-{workload}-{seed}", self.system, self.mode);
-        let mut option = |differs: bool, text: String| {
+        let mut append_if = |differs: bool, text: String| {
             if differs {
                 name.push('-');
                 name.push_str(&text);
             }
         };
-        option(self.defect.is_some(), self.defect.clone().unwrap_or_default());
-        option(self.nodes.is_some(), format!("n{}", self.nodes.unwrap_or_default()));
-        option(self.clients != usual.clients, format!("c{}", self.clients));
-        option(self.operations.is_some(), format!("o{}", self.operations_per_client()));
+
+        append_if(self.defect.is_some(), self.defect.clone().unwrap_or_default());
+        append_if(self.nodes.is_some(), format!("n{}", self.nodes.unwrap_or_default()));
+        append_if(self.clients != usual.clients, format!("c{}", self.clients));
+        append_if(self.operations.is_some(), format!("o{}", self.operations_per_client()));
         let seconds = self.stop_ms.is_multiple_of(1_000).then(|| format!("{}s", self.stop_ms / 1_000));
-        option(self.stop_ms != usual.stop_ms, seconds.unwrap_or_else(|| format!("{}ms", self.stop_ms)));
-        let (kinds, rollout) = (self.kinds(), self.rollout());
+        append_if(self.stop_ms != usual.stop_ms, seconds.unwrap_or_else(|| format!("{}ms", self.stop_ms)));
+
+        let kinds = self.kinds();
+        let rollout = self.rollout();
         let faults = match kinds.as_deref() {
             Some([]) => "no-faults".to_owned(),
             faults => fault_names(faults.unwrap_or_default(), "+"),
         };
-        option(kinds.is_some(), faults);
-        option(rollout.is_some(), rollout.map_or("", Rollout::name).to_owned());
-        option(self.heal_all, "heal-all".to_owned());
+        append_if(kinds.is_some(), faults);
+        append_if(rollout.is_some(), rollout.map_or("", Rollout::name).to_owned());
+        append_if(self.heal_all, "heal-all".to_owned());
+
         name
     }
 

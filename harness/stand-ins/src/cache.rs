@@ -267,6 +267,7 @@ impl State {
             let own = self.channels.iter().filter(|(_, listeners)| listeners.iter().any(is_own));
             channels = own.map(|(channel, _)| channel.clone()).collect();
         }
+
         let mut answers = Vec::new();
         for channel in channels {
             if let Some(listeners) = self.channels.get_mut(&channel)
@@ -275,9 +276,11 @@ impl State {
                 listeners.remove(at);
                 session.subscriptions -= 1;
             }
-            let left = Frame::Integer(session.subscriptions);
-            answers.push(Frame::Array(vec![text(b"unsubscribe"), text(&channel), left]));
+            let remaining = Frame::Integer(session.subscriptions);
+            answers.push(Frame::Array(vec![text(b"unsubscribe"), text(&channel), remaining]));
         }
+
+        // Redis answers even if there was no channel to leave.
         if answers.is_empty() {
             answers.push(Frame::Array(vec![text(b"unsubscribe"), Frame::Null, Frame::Integer(0)]));
         }

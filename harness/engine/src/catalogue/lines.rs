@@ -83,7 +83,7 @@ impl JudgedRun {
     /// The spans of the run: messages, disk syncs and spans of the system, in the order of their start.
     pub fn spans(&self) -> Vec<SpanLine> {
         let hash = &self.record.plan_hash;
-        let message = |(line, passage): (usize, &Passage)| {
+        let of_message = |(line, passage): (usize, &Passage)| {
             let cause = passage.cause?;
             Some(SpanLine {
                 trace: cause.trace_id(hash),
@@ -97,7 +97,8 @@ impl JudgedRun {
                 fields: serde_json::Map::new(),
             })
         };
-        let work = |span: &Span| SpanLine {
+
+        let of_host = |span: &Span| SpanLine {
             trace: span.context.trace_id(hash),
             span: span.context.span.to_string(),
             parent: span.parent.map(|parent| parent.to_string()),
@@ -108,10 +109,11 @@ impl JudgedRun {
             ended: span.ended,
             fields: span.fields.iter().map(|(name, value)| ((*name).to_owned(), value.into())).collect(),
         };
-        let messages = self.execution.passages.iter().enumerate().filter_map(message);
+
+        let messages = self.execution.passages.iter().enumerate().filter_map(of_message);
         // A message can be sent in the same millisecond in which its parent began. The sort is stable, so messages come
         // last.
-        let mut spans: Vec<SpanLine> = self.execution.spans.iter().map(work).chain(messages).collect();
+        let mut spans: Vec<SpanLine> = self.execution.spans.iter().map(of_host).chain(messages).collect();
         spans.shared_sort_by_key(|span| span.began);
         spans
     }

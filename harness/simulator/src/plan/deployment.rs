@@ -127,6 +127,7 @@ impl Deployment {
         self.check_round_trips(&names)
     }
 
+    /// Checks that each pair of regions has exactly one round-trip time, within the limits.
     fn check_round_trips(&self, names: &[&str]) -> Result<(), RegionsError> {
         for (at, (one, other, rtt)) in self.rtt_ms.iter().enumerate() {
             if let Some(unknown) = [one, other].into_iter().find(|name| !names.contains(&name.as_str())) {
@@ -146,6 +147,7 @@ impl Deployment {
                 )));
             }
         }
+
         let pairs = (0..names.len()).flat_map(|one| (one + 1..names.len()).map(move |other| (one, other)));
         let missing = pairs.filter(|(one, other)| self.rtt(*one, *other).is_none());
         let missing: Vec<String> =

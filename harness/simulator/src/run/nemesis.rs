@@ -374,24 +374,28 @@ impl Nemesis {
     pub fn heal(&mut self, healed: &[String], now: u64) -> Vec<Action> {
         self.now = now;
         let mut actions = Vec::new();
-        let mask: Vec<bool> = self.cluster.nodes.iter().map(|name| healed.contains(name)).collect();
+
+        let is_healed: Vec<bool> = self.cluster.nodes.iter().map(|name| healed.contains(name)).collect();
         let lasts = |fault: &ActiveFault| fault.began.is_some() && fault.planned.lasts_ms >= LASTING_MS;
-        let mask = if self.faults.iter().any(lasts) { mask } else { vec![true; mask.len()] };
-        let all = mask.iter().all(|healed| *healed);
+        let is_healed = if self.faults.iter().any(lasts) { is_healed } else { vec![true; is_healed.len()] };
+        let heals_all = is_healed.iter().all(|healed| *healed);
+
         for at in 0..self.faults.len() {
             if self.faults[at].began.is_none() || self.faults[at].ended.is_some() {
                 continue;
             }
-            if all {
+            if heals_all {
                 self.end(at, &mut actions);
             } else {
                 // The fault ends on healed nodes only.
-                let (free, kept) = self.faults[at].held.iter().partition(|node| mask[**node]);
+                let (free, kept) = self.faults[at].held.iter().partition(|node| is_healed[**node]);
                 self.faults[at].held = kept;
                 self.end_on(at, free, &mut actions);
             }
         }
-        for (node, healed) in mask.iter().enumerate() {
+
+        // Healed nodes that are down start now, instead of at a later restart.
+        for (node, healed) in is_healed.iter().enumerate() {
             if *healed && self.down[node] > 0 {
                 self.down[node] = 0;
                 self.restarting.retain(|(at, other)| *other != node || *at <= now);
@@ -399,11 +403,12 @@ impl Nemesis {
                 self.start(node, &mut actions);
             }
         }
-        if !all {
+
+        if !heals_all {
             // Cuts clients off from unhealed nodes, because the system gives no guarantee about the answers of those
             // nodes.
             let mut rows = self.cluster.rows();
-            for (node, _) in mask.iter().enumerate().filter(|(_, healed)| !**healed) {
+            for (node, _) in is_healed.iter().enumerate().filter(|(_, healed)| !**healed) {
                 for clients in self.cluster.clients() {
                     rows[node].insert(clients);
                     rows[clients].insert(node);
@@ -411,10 +416,11 @@ impl Nemesis {
             }
             self.rules.push(ActiveRule { fault: u32::MAX, seed: 0, began: now, rule: LinkRule::Cut(rows) });
         }
-        let value = if all { "all nodes".to_owned() } else { format!("only {}", healed.join(" ")) };
+
+        let value = if heals_all { "all nodes".to_owned() } else { format!("only {}", healed.join(" ")) };
         actions.push(Action::Note { function: "heal".to_owned(), value });
         self.held.expire(u64::MAX);
-        self.healed = Some(mask);
+        self.healed = Some(is_healed);
         actions
     }
 

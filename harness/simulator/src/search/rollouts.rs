@@ -197,14 +197,20 @@ pub fn faults(rollout: Rollout, setting: &Setting<'_>, first_id: u32, seed: Seed
     let [from, until] = if has_open_load { OpenLoad::TRIGGER } else { TIME }.map(|part| (stop_ms as f64 * part) as u64);
     let mut chance = seed.stream("rollout");
     let nodes = setting.order(&mut chance);
+
     let mut possible = Rollout::possible(mode);
     possible.retain(|rollout| !has_damage || rollout.allows_damage());
     let rollout = if rollout == Rollout::Any { possible.choose(&mut chance).copied() } else { Some(rollout) };
+
     let pause_ms = (until.saturating_sub(from) / (nodes.len() as u64 + 3)).max(1);
     let has_flag = mode.properties.operator.contains(&"flag-on");
     let mut planner = Planner { at_ms: from, pause_ms, has_flag, is_plain, chance, steps: Vec::new() };
-    let replaced = nodes.last().filter(|_| mode.properties.moments.contains(&IS_REPLACED) && nodes.len() > 2);
-    let replaced = replaced.filter(|_| planner.happens(REPLACED) && !has_damage).cloned();
+
+    let may_replace = mode.properties.moments.contains(&IS_REPLACED) && nodes.len() > 2;
+    // `happens` draws from the random stream, so it comes before `has_damage`.
+    let is_replaced = may_replace && planner.happens(REPLACED) && !has_damage;
+    let replaced_node = if is_replaced { nodes.last().cloned() } else { None };
+
     match rollout {
         Some(rollout) if has_open_load => {
             // `least_nodes` counts the nodes with special roles plus one ordinary node. The special nodes come last.
@@ -214,15 +220,17 @@ pub fn faults(rollout: Rollout, setting: &Setting<'_>, first_id: u32, seed: Seed
         Some(rollout) => planner.plan(rollout, &nodes),
         None => {}
     }
+
     let steps = planner.steps.into_iter().map(|(at_ms, lasts, fault)| (Onset::At { at_ms }, lasts, fault));
     let mut steps: Vec<(Onset, u64, FaultKind)> = steps.collect();
-    if let (Some(node), Some((begins, ..))) = (replaced, steps.first_mut()) {
+    if let (Some(node), Some((begins, ..))) = (replaced_node, steps.first_mut()) {
         // The first upgrade follows while the replacement is still in the log.
         let plus_ms = planner.chance.random_range(0..=40);
         *begins = Onset::On { on: IS_REPLACED.to_owned(), node: None, nth: 1, plus_ms };
         let at_ms = from.saturating_sub(from / 4);
         steps.push((Onset::At { at_ms }, 40, FaultKind::Remove(Remove { nodes: vec![node] })));
     }
+
     let fault = |(id, (begins, lasts_ms, fault)): (u32, (Onset, u64, FaultKind))| Fault {
         id,
         seed: seed.below(&format!("rollout/{id}")).0,
@@ -251,10 +259,13 @@ impl Planner {
         !self.is_plain && self.chance.random_bool(share)
     }
 
+    /// Plans an upgrade and what may follow it: new features, or a rollback.
     fn plan(&mut self, rollout: Rollout, nodes: &[String]) {
+        // An incomplete upgrade leaves out the first node.
         let is_complete = nodes.len() < 2 || !self.happens(MISSED);
         let nodes = if is_complete || rollout == Rollout::BlueGreen { nodes } else { &nodes[1..] };
         let (first, others) = nodes.split_at(nodes.len().min(1));
+
         match rollout {
             Rollout::AllAtOnce | Rollout::Any => self.install(nodes, Release::Next),
             Rollout::Rolling if !others.is_empty() && self.happens(INTERRUPTED) => {
@@ -277,6 +288,7 @@ impl Planner {
             }
             Rollout::Rolling | Rollout::Flag | Rollout::BlueGreen => self.install_in_turn(nodes, Release::Next),
         }
+
         if rollout == Rollout::Flag {
             return [true, false, true].into_iter().for_each(|on| self.turn_flag(on));
         }

@@ -60,26 +60,35 @@ fn uneven(generator: &Generator, twin: &Fault) -> Vec<Fault> {
         FaultKind::Twin(Twin { nodes: twinned, .. }) if twinned.len() < nodes.len() => twinned,
         _ => return vec![twin.clone()],
     };
+
     let mut chance = seed.stream("twin/late");
     let mut rest: Vec<String> = nodes.iter().filter(|node| !twinned.contains(node)).cloned().collect();
     let first = vec![rest.remove(chance.random_range(0..rest.len()))];
     let fault = FaultKind::Twin(Twin { nodes: twinned.clone(), first, second: Vec::new() });
     let begins = |at_ms| Onset::At { at_ms };
     let mut faults = vec![Fault { id: 0, begins: begins(100), lasts_ms: scenario.stop_ms, fault, ..twin.clone() }];
-    let mut at = chance.random_range(150..400);
+
+    let mut at_ms = chance.random_range(150..400);
     for id in 1.. {
-        if at >= scenario.stop_ms {
+        if at_ms >= scenario.stop_ms {
             break;
         }
         let lasts_ms = chance.random_range(200..800);
         let message =
             mode.properties.message_kinds.iter().take(DECIDING).choose(&mut chance).map(|kind| (*kind).to_owned());
         let by_ms = chance.random_range(20..=150);
-        let (from, to) = (Vec::new(), rest.clone());
+        let from = Vec::new();
+        let to = rest.clone();
         let late = LateMessage { message, from, to, nth: 1, count: None, by_ms, copy: false };
-        let own = seed.below(&format!("fault/late/{id}")).0;
-        faults.push(Fault { id, seed: own, begins: begins(at), lasts_ms, fault: FaultKind::LateMessage(late) });
-        at += lasts_ms;
+        let fault_seed = seed.below(&format!("fault/late/{id}")).0;
+        faults.push(Fault {
+            id,
+            seed: fault_seed,
+            begins: begins(at_ms),
+            lasts_ms,
+            fault: FaultKind::LateMessage(late),
+        });
+        at_ms += lasts_ms;
     }
     faults
 }

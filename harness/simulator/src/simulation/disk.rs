@@ -193,6 +193,8 @@ impl SimulatedDisk {
         let mut state = self.state();
         let State { files, names, removed, created, file_system, torn: chance, .. } = &mut *state;
         created.clear();
+
+        // Removals and new names that were not synced are undone.
         let mut lost = 0;
         for (name, file) in std::mem::take(removed) {
             files.entry(name).or_insert(file);
@@ -204,11 +206,14 @@ impl SimulatedDisk {
             }
             kept
         });
+
         for file in files.values_mut() {
-            let written = file.content.len() - file.durable;
-            let torn = if file.cut.is_empty() && written > 0 { chance.random_range(0..=written) } else { 0 };
-            lost += (written - torn) as u64;
+            let unsynced = file.content.len() - file.durable;
+            // After a truncation that was not synced, the old bytes return instead of the appended ones.
+            let torn = if file.cut.is_empty() && unsynced > 0 { chance.random_range(0..=unsynced) } else { 0 };
+            lost += (unsynced - torn) as u64;
             file.content.truncate(file.durable + torn);
+            // Bytes that a failed sync did not write become zeros.
             for failed in file.failed.drain(..) {
                 let end = failed.end.min(file.content.len());
                 if let Some(gone) = file.content.get_mut(failed.start..end) {
@@ -219,6 +224,7 @@ impl SimulatedDisk {
             file.content.append(&mut file.cut);
             file.durable = file.content.len();
         }
+
         let appends =
             if self.spec.is_some_and(|spec| spec.leaves_zeros) { Appends::MayLeaveZeros } else { Appends::Ordered };
         lost + file_system.lose_power(appends, chance)

@@ -177,10 +177,15 @@ fn flush(data: &mut Data, command: &str, modes: &[Key]) -> Result<Frame, String>
     Ok(ok())
 }
 
+/// Serves `SET` with its options.
 fn set(data: &mut Data, command: &str, key: &Key, value: &Key, options: &[Key]) -> Result<Frame, String> {
     let before = data.get(key).cloned();
-    let (mut expires, mut returns_old, mut is_refused) = (None, false, false);
-    let (mut condition, mut lifetime) = (None, None);
+    let mut expires = None;
+    let mut returns_old = false;
+    let mut is_refused = false;
+    let mut condition = None;
+    let mut lifetime = None;
+
     let mut options = options.iter();
     while let Some(option) = options.next().map(|option| keyword(option)) {
         // The options of a group exclude each other.
@@ -197,6 +202,7 @@ fn set(data: &mut Data, command: &str, key: &Key, value: &Key, options: &[Key]) 
             _ => return Err("syntax error".to_owned()),
         }
     }
+
     if !is_refused {
         data.set(key, Some(Value { bytes: value.clone(), expires }));
     }

@@ -44,9 +44,12 @@ pub(crate) async fn perform(store: &Store, request: &Parts, body: Bytes) -> io::
     let query = request.uri.query().unwrap_or_default();
     let mut objects = store.objects.lock().await;
     let (bucket, key) = path.split_once('/').unwrap_or((&path, ""));
+
     if let Some(option) = unsupported_option(request, key.is_empty()) {
         return Ok(unsupported(&option));
     }
+
+    // Without a key, the request is for the bucket.
     if key.is_empty() {
         let has = |wanted| parameters(query).any(|(name, _)| name == wanted);
         return Ok(match request.method {
@@ -60,6 +63,7 @@ pub(crate) async fn perform(store: &Store, request: &Parts, body: Bytes) -> io::
             _ => unsupported("this request for a bucket"),
         });
     }
+
     if let Some(refusal) = refusal(request, objects.get(&path)) {
         return Ok(refusal);
     }
@@ -88,16 +92,19 @@ async fn delete_all(
     body: &[u8],
 ) -> io::Result<Answer> {
     let body = String::from_utf8_lossy(body);
+    // The body is searched as text, so versions, conditions, comments and CDATA are refused.
     if let Some(tag) =
         ["<VersionId>", "<ETag>", "<LastModifiedTime>", "<Size>", "<!"].iter().find(|tag| body.contains(**tag))
     {
         return Ok(unsupported(&format!("a bulk delete with {tag}")));
     }
+
     let keys: Option<Vec<String>> =
         body.split("<Key>").skip(1).map(|rest| unescaped(rest.split_once("</Key>")?.0)).collect();
     let Some(keys) = keys.filter(|keys| (1..=PAGE).contains(&keys.len()) && body.contains("</Delete>")) else {
         return Ok(problem(StatusCode::BAD_REQUEST, "MalformedXML", "expected 1 to 1000 keys"));
     };
+
     let mut deleted = String::new();
     for key in keys {
         store.delete(objects, &format!("{bucket}/{key}")).await?;
@@ -175,28 +182,38 @@ fn part_of(range: &str, length: usize) -> Option<(usize, usize)> {
 /// The largest number of keys in a listing or a bulk delete.
 const PAGE: usize = 1_000;
 
+/// Serves both versions of `ListObjects`.
 fn list(objects: &BTreeMap<String, Object>, bucket: &str, query: &str) -> Answer {
     let parameter = |name: &str| parameters(query).find(|(key, _)| *key == name).map(|(_, value)| value);
-    let (prefix, delimiter) = (parameter("prefix").unwrap_or_default(), parameter("delimiter").unwrap_or_default());
+    let prefix = parameter("prefix").unwrap_or_default();
+    let delimiter = parameter("delimiter").unwrap_or_default();
     let after = ["continuation-token", "start-after", "marker"].into_iter().find_map(parameter).unwrap_or_default();
-    let most = parameter("max-keys").and_then(|most| most.parse().ok()).unwrap_or(PAGE).min(PAGE);
+    let max_keys = parameter("max-keys").and_then(|text| text.parse().ok()).unwrap_or(PAGE).min(PAGE);
+
     let start = format!("{bucket}/{after}");
-    let (mut found, mut count, mut last, mut group, mut is_cut) = (String::new(), 0, "", None, false);
+    let mut entries = String::new();
+    let mut count = 0;
+    let mut last_key = "";
+    let mut last_common = None;
+    let mut is_truncated = false;
     for (path, object) in objects.range::<str, _>((Bound::Excluded(&*start), Bound::Unbounded)) {
         let Some(key) = path.strip_prefix(bucket).and_then(|path| path.strip_prefix('/')) else { break };
         let Some(rest) = key.strip_prefix(&*prefix) else { continue };
+
+        // With the delimiter `/`, the keys `a/1` and `a/2` share the entry `a/`, which an earlier page may have listed.
         let end = if delimiter.is_empty() { None } else { rest.find(&*delimiter) };
         let common = end.map(|end| &key[..prefix.len() + end + delimiter.len()]);
-        if common.is_some_and(|common| group == Some(common) || after.starts_with(common)) {
-            last = key;
+        if common.is_some_and(|common| last_common == Some(common) || after.starts_with(common)) {
+            last_key = key;
             continue;
         }
-        if count == most {
-            is_cut = true;
+
+        if count == max_keys {
+            is_truncated = true;
             break;
         }
-        (count, last, group) = (count + 1, key, common);
-        found.push_str(&match common {
+        (count, last_key, last_common) = (count + 1, key, common);
+        entries.push_str(&match common {
             Some(common) => format!("<CommonPrefixes><Prefix>{}</Prefix></CommonPrefixes>", escaped(common)),
             None => format!(
                 "<Contents><Key>{}</Key><LastModified>{}</LastModified><ETag>{}</ETag><Size>{}</Size></Contents>",
@@ -207,14 +224,16 @@ fn list(objects: &BTreeMap<String, Object>, bucket: &str, query: &str) -> Answer
             ),
         });
     }
-    if is_cut {
+
+    if is_truncated {
         let tag = if parameter("list-type").is_some() { "NextContinuationToken" } else { "NextMarker" };
-        let _ = write!(found, "<{tag}>{}</{tag}>", escaped(last));
+        let _ = write!(entries, "<{tag}>{}</{tag}>", escaped(last_key));
     }
-    let (name, prefix) = (escaped(bucket), escaped(&prefix));
+    let name = escaped(bucket);
+    let prefix = escaped(&prefix);
     let text = format!(
         "{XML}<ListBucketResult><Name>{name}</Name><Prefix>{prefix}</Prefix><KeyCount>{count}</KeyCount>\
-         <MaxKeys>{most}</MaxKeys><IsTruncated>{is_cut}</IsTruncated>{found}</ListBucketResult>"
+         <MaxKeys>{max_keys}</MaxKeys><IsTruncated>{is_truncated}</IsTruncated>{entries}</ListBucketResult>"
     );
     answer(StatusCode::OK, text.into())
 }

@@ -87,6 +87,8 @@ impl Channel {
         let reply = [value as u64, pid as u64, time.uptime.as_micros() as u64, time.date.as_micros() as u64, seed];
         // If the process has ended, reading fails too.
         _ = self.0.write_all(reply.map(u64::to_ne_bytes).as_flattened());
+
+        // A read times out regularly, so that the limit is checked.
         let mut request = [[0; 8]; 3];
         loop {
             match self.0.read_exact(request.as_flattened_mut()) {
@@ -96,6 +98,7 @@ impl Channel {
                 Ok(()) => break,
             }
         }
+
         let [kind, value, date] = request.map(i64::from_ne_bytes);
         let until = (value != i64::MAX).then(|| Duration::from_micros(value as u64));
         // In the order of `enum request` in `gate.h`.

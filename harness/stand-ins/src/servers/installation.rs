@@ -34,17 +34,19 @@ impl Installation {
     /// Takes the `chosen` program, or that of the product's variable, or the first one that is installed.
     pub(crate) fn find(product: &Product, chosen: Option<&Path>) -> io::Result<Installation> {
         gate::library()?;
+
         let Product { name, programs, variable, install, refuses_root } = product;
-        let of_variable = || std::env::var_os(variable).filter(|path| !path.is_empty()).map(PathBuf::from);
-        let wanted = chosen.map(Path::to_owned).or_else(of_variable);
-        let wanted = wanted.map_or_else(|| programs.iter().map(PathBuf::from).collect(), |path| vec![path]);
-        let Some(program) = wanted.iter().find_map(|program| find_program(program)) else {
-            let missing = wanted[0].display();
+        let from_variable = || std::env::var_os(variable).filter(|path| !path.is_empty()).map(PathBuf::from);
+        let wanted = chosen.map(Path::to_owned).or_else(from_variable);
+        let candidates = wanted.map_or_else(|| programs.iter().map(PathBuf::from).collect(), |path| vec![path]);
+        let Some(program) = candidates.iter().find_map(|program| find_program(program)) else {
+            let missing = candidates[0].display();
             return Err(io::Error::other(format!(
                 "{name} is not installed: there is no program `{missing}`. Install it with {install}, or set {variable} \
                  to the path of the program"
             )));
         };
+
         let user = (*refuses_root && rustix::process::geteuid().is_root()).then_some(NOBODY);
         let installation = Installation { program, version: String::new(), user };
         let version = output_of(installation.command(&installation.program).current_dir("/").arg("--version"));

@@ -95,6 +95,7 @@ impl Redis {
         self
     }
 
+    /// Runs the setup commands on a new server, and saves their data in the template.
     fn build(&self) -> io::Result<Template> {
         let is_lost = |command: &&String| {
             command.split_whitespace().next().is_some_and(|name| NOT_STORED.contains(&&*name.to_ascii_uppercase()))
@@ -104,6 +105,7 @@ impl Redis {
                 "a setup keeps only data, so `{command}` would be lost; use .setting(…) or FUNCTION LOAD"
             )));
         }
+
         let settings = self.settings.with(&DEFAULTS, &FIXED)?;
         let directive = |(name, value): &(&str, &str)| {
             [format!("--{name}")].into_iter().chain(value.split(' ').map(str::to_owned)).collect::<Vec<_>>()
@@ -117,6 +119,7 @@ impl Redis {
             forks_backends: false,
             watchdog: self.settings.watchdog,
         };
+
         let template = Template::new(launch, self.commands.iter().map(String::as_str))?;
         let mut server = template.open()?;
         if !self.commands.is_empty() {

@@ -92,6 +92,7 @@ impl Scheduler {
         for stale in [gate::SOCKET, launch.socket].iter().chain(launch.lock_files) {
             _ = data.as_owner(|| fs::remove_file(data.path.join(stale)));
         }
+
         let listener = listen(data)?;
         let log = data.path.join(LOG);
         let output = data.as_owner(|| File::create(&log))?;
@@ -101,6 +102,7 @@ impl Scheduler {
             .stdout(output.try_clone()?)
             .stderr(output)
             .spawn()?;
+
         let mut scheduler = Scheduler {
             child,
             listener,
@@ -124,12 +126,14 @@ impl Scheduler {
         };
         scheduler.adopt(scheduler.child.id() as i32, None)?;
         scheduler.run()?;
+
         // Valkey sleeps before it listens. That takes none of the simulation's time, and the date stays.
         while let Some(uptime) = scheduler.next_timeout().filter(|at| *at <= time.uptime && !scheduler.socket.exists())
         {
             scheduler.set_time(Time { uptime, ..time });
             scheduler.run()?;
         }
+
         scheduler.set_time(time);
         scheduler.run()?;
         scheduler.is_starting = false;

@@ -117,13 +117,16 @@ pub(crate) fn messages(segments: &[Segment<'_>]) -> Vec<Joined> {
         stream.bytes.extend_from_slice(bytes);
         stream.writes.push(Write { end: stream.bytes.len(), number: *number, step: *step });
     }
+
     let frames = decode(&streams[0], &streams[1]).map(|(_, frames)| frames).unwrap_or_default();
     let mut messages = Vec::new();
     for (stream, mut frames) in streams.iter().zip(frames) {
-        let understood = frames.iter().map(|frame| frame.range.end).max().unwrap_or(0);
-        frames.extend(plain::frames(stream, understood));
+        // Bytes after the last decoded frame still become messages, without a known framing.
+        let decoded_end = frames.iter().map(|frame| frame.range.end).max().unwrap_or(0);
+        frames.extend(plain::frames(stream, decoded_end));
         messages.extend(frames.into_iter().filter_map(|Frame { range, label, is_overhead, session }| {
-            let (first, last) = (stream.write_at(range.start)?, stream.write_at(range.end.checked_sub(1)?)?);
+            let first = stream.write_at(range.start)?;
+            let last = stream.write_at(range.end.checked_sub(1)?)?;
             Some(Joined { first: first.number, last: last.number, label, is_overhead, session })
         }));
     }

@@ -23,8 +23,11 @@ pub(crate) fn messages(tap: &Tap, passages: &[Passage], nodes: &[String], places
         calls: Calls::new(tap, passages),
         late: late_passages(tap, passages),
     };
+
+    // Each message has the number of its passage, by which all are sorted in the end.
     let mut messages: Vec<(usize, Message)> = Vec::new();
     let mut connections: Vec<Connection<'_>> = Vec::new();
+    // The latest connection between two ends, and the side that sends from the first to the second.
     let mut latest: BTreeMap<Ends, (usize, Side)> = BTreeMap::new();
     for (number, tapped) in tap.messages.iter().enumerate() {
         let (label, is_overhead) = match &tapped.content {
@@ -40,6 +43,7 @@ pub(crate) fn messages(tap: &Tap, passages: &[Passage], nodes: &[String], places
                 (label::new("connect", ""), true)
             }
             Content::Data(ends, bytes) => match latest.get(ends) {
+                // A message may span segments, so a connection is decoded as a whole, below.
                 Some(&(connection, side)) => {
                     let step = passages[number].sent;
                     connections[connection].segments.push(Segment { number, side, step, bytes });
@@ -50,12 +54,15 @@ pub(crate) fn messages(tap: &Tap, passages: &[Passage], nodes: &[String], places
         };
         messages.extend(deliveries.of_datagram(number, label, is_overhead).map(|message| (number, message)));
     }
+
+    // Each server numbers its connections from 1.
     let mut accepted: BTreeMap<Host, u32> = BTreeMap::new();
     for connection in &connections {
         let number = accepted.entry(passages[connection.connect].to).or_default();
         *number += 1;
         messages.extend(deliveries.of_connection(connection, *number));
     }
+
     messages.retain(|(number, message)| message.arrived.is_some() || !deliveries.is_in_flight(*number));
     messages.sort_by_key(|(number, _)| *number);
     messages.into_iter().map(|(_, message)| message).collect()
@@ -139,14 +146,16 @@ impl Deliveries<'_> {
             Due::Held | Due::Never => true,
         });
         let mut message = self.message(number, original.map(|at| copies.remove(at)), label, is_overhead);
-        let copy = |step: u64| Message {
+
+        let duplicate = |step: u64| Message {
             arrived: Some(step * MILLISECOND),
             read: self.reading(number, step),
             is_late: true,
             is_duplicate: true,
             ..message.clone()
         };
-        let copies: Vec<Message> = copies.into_iter().map(copy).collect();
+        let copies: Vec<Message> = copies.into_iter().map(duplicate).collect();
+
         if tapped.is_corrupted {
             message.label.kind = format!("corrupted {}", message.label.kind);
         }

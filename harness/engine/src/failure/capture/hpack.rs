@@ -63,12 +63,17 @@ impl Decoder {
         while cursor.rest().first()? >> 5 == 1 {
             integer(cursor, 5)?;
         }
+
+        // A leading bit 1 means a whole header from a table.
         let first = *cursor.rest().first()?;
         if first >= 0x80 {
             return Some(self.entry(integer(cursor, 7)?));
         }
+
+        // Otherwise the value follows as a literal. The bits 01 also add the header to the dynamic table.
         let is_added = first >= 0x40;
         let name = match integer(cursor, if is_added { 6 } else { 4 })? {
+            // Index 0 means that the name is a literal too.
             0 => string(cursor)?,
             index => self.entry(index).0,
         };

@@ -21,9 +21,13 @@ const SPECIAL_REQUEST: usize = 1234;
 /// The number of characters of a statement. Its conditions come last, and matter most.
 const STATEMENT_LENGTH: usize = 240;
 
+/// The frames of the client and of the server. Returns `None` if the client sent no startup message.
 pub(crate) fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]> {
-    let (mut client, mut server) = (Cursor::new(&client.bytes), Cursor::new(&server.bytes));
-    let (mut requests, mut responses) = (Vec::new(), Vec::new());
+    let mut client = Cursor::new(&client.bytes);
+    let mut server = Cursor::new(&server.bytes);
+    let mut requests = Vec::new();
+    let mut responses = Vec::new();
+
     let handshake = |range, kind| Frame { range, label: label::new(kind, ""), is_overhead: true, session: None };
     while let Some((range, version)) = startup(&mut client) {
         requests.push(handshake(range, "startup"));
@@ -33,7 +37,10 @@ pub(crate) fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]
         // The server accepts or refuses encryption with a single byte.
         responses.extend(server.byte().map(|_| handshake(server.offset - 1..server.offset, "startup")));
     }
-    requests.first()?;
+    if requests.is_empty() {
+        return None;
+    }
+
     let mut session = Session::default();
     // The response to the startup message comes first.
     let mut request = Some(Exchange::default());
@@ -46,6 +53,7 @@ pub(crate) fn frames(client: &Stream, server: &Stream) -> Option<[Vec<Frame>; 2]
         };
         requests.extend(asked);
         responses.extend(answered);
+        // A request ends with `Query`, `Sync`, `Terminate` or a password message.
         request = Exchange::read(&mut client, |kind, _| b"QSXp".contains(&kind));
     }
 }
@@ -130,9 +138,12 @@ impl<'a> Session<'a> {
         Some(Frame { session: self.step(Part::Notice), ..Frame::new(notification.range, label) })
     }
 
+    /// Labels a request and its response. A side without bytes has no frame.
     fn frames(&mut self, request: Exchange<'a>, response: Exchange<'a>) -> (Option<Frame>, Option<Frame>) {
-        let (mut executed, mut prepared) = (Vec::<String>::new(), None);
+        let mut executed: Vec<String> = Vec::new();
+        let mut prepared = None;
         for (kind, mut body) in request.messages.iter().copied() {
+            // `Q` is a simple query. `P` and `B` are `Parse` and `Bind` of the extended protocol.
             match kind {
                 b'Q' => {
                     self.formats.clear();
@@ -143,6 +154,7 @@ impl<'a> Session<'a> {
                 _ => {}
             }
         }
+
         let error = response.first(b'E').map(error);
         let is_overhead = executed.is_empty() && error.is_none();
         let asked = match (executed.join("; ").trim(), prepared) {
@@ -156,6 +168,8 @@ impl<'a> Session<'a> {
             }
         };
         let answered = error.unwrap_or_else(|| self.result(&response));
+
+        // `K` holds the process id of the backend. `Z` is `ReadyForQuery`, with the status `I` outside a transaction.
         self.backend = self.backend.or_else(|| Some(response.first(b'K')?.number(4)? as u32));
         let ready = response.first(b'Z').map(|status| Part::Response { in_transaction: status.rest() != b"I" });
         let frame = |range: Range<usize>, label, part| {

@@ -63,7 +63,8 @@ pub(crate) struct KeptHost {
 impl KeptHost {
     /// Starts a keeper. Also returns the link of its network, if it has namespaces.
     pub(crate) fn open(site: &Site) -> io::Result<(KeptHost, Option<OwnedFd>)> {
-        let ((orders, input), (files, output)) = (UnixStream::pair()?, UnixStream::pair()?);
+        let (orders, input) = UnixStream::pair()?;
+        let (files, output) = UnixStream::pair()?;
         // This path still works after cargo has replaced the program.
         let program = if cfg!(target_os = "linux") { "/proc/self/exe".into() } else { env::current_exe()? };
         let keeper = Command::new(program)
@@ -73,18 +74,23 @@ impl KeptHost {
             .stdout(OwnedFd::from(output))
             .process_group(0)
             .spawn()?;
+
         let lines = BufReader::new(orders.try_clone()?).lines();
         let mut replies = lines.map_while(|line| serde_json::from_str::<(u64, Answer)>(&line.ok()?).ok());
-        let (awaited, new) = mpsc::channel();
+        let (awaited, new_waiters) = mpsc::channel();
         let host = KeptHost { keeper, orders, files, last_order: Cell::new(0), awaited };
+        // The keeper's first reply says whether it has started.
         replies.next().map_or(Err(HostError::Gone), |(_, reply)| reply).map_err(io::Error::other)?;
+
+        // Passes each later reply to the waiter for its order.
         thread::spawn(move || {
             let mut waiting = BTreeMap::new();
             for (id, reply) in replies {
-                waiting.extend(new.try_iter());
+                waiting.extend(new_waiters.try_iter());
                 waiting.remove(&id).map(|waiter| waiter.send(reply));
             }
         });
+
         let link = site.hosts_file.as_ref().map(|_| protocol::receive_files(&host.files)).transpose()?;
         Ok((host, link.map(|[link]| link)))
     }

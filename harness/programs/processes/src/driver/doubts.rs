@@ -48,15 +48,17 @@ fn few_of_a_type(execution: &Execution, downtimes: &Downtimes) -> Option<String>
     })
 }
 
+/// Returns a doubt if too few reads or too few writes succeeded before the faults ended.
 fn few_succeeded(execution: &Execution, downtimes: &Downtimes) -> Option<String> {
     // A `cas` also fails on a healthy system, and writes nothing then. An `assign` never writes.
-    let counts = |operation: &Operation<'_>| {
+    let is_counted = |operation: &Operation<'_>| {
         operation.invoked_at() < Some(execution.phases.healed) && !matches!(operation.function(), "cas" | "assign")
     };
-    let (mut reads, writes): (Vec<_>, Vec<_>) = execution.history.operations().filter(counts).partition(only_reads);
+    let (mut reads, writes): (Vec<_>, Vec<_>) = execution.history.operations().filter(is_counted).partition(only_reads);
     if reads.is_empty() && writes.is_empty() {
         return Some("no read or write was invoked before the faults ended: give the run more --time".to_owned());
     }
+
     // One outage can cover all of a few reads. `ineffective` still demands that some read finds data.
     let is_in_outage = |read: &Operation<'_>| {
         [read.invoked_at(), read.completed_at()].into_iter().flatten().any(|at| downtimes.contain(at))
@@ -64,6 +66,7 @@ fn few_succeeded(execution: &Execution, downtimes: &Downtimes) -> Option<String>
     if reads.len() < MIN_READS && !writes.is_empty() && reads.iter().all(is_in_outage) {
         reads.clear();
     }
+
     [("reads", reads), ("writes", writes)].into_iter().find_map(|(kind, all)| {
         let ok = all.iter().filter(|operation| operation.outcome() == Outcome::Ok).count();
         (ok == 0 && !all.is_empty() || are_few(ok, &all, downtimes))

@@ -59,6 +59,7 @@ pub(crate) fn of_faults(options: &Options, record: &RunRecord) -> Vec<String> {
     warnings
 }
 
+/// Warns of what the requests of a test left untested.
 pub(crate) fn of_requests(workload: WorkloadKind, requests: &[Operation<'_>], ledger: &Ledger) -> Vec<String> {
     let mut warnings = Vec::new();
     if !matches!(workload, WorkloadKind::Echo | WorkloadKind::UniqueIds) && !ledger.has_acknowledged_write() {
@@ -67,13 +68,16 @@ pub(crate) fn of_requests(workload: WorkloadKind, requests: &[Operation<'_>], le
     if by_function(requests).get("cas").is_some_and(|all| all.iter().all(|cas| cas.outcome() != Outcome::Ok)) {
         warnings.push("no cas succeeded, and Maelstrom does not pass such a test".to_owned());
     }
+
     for (function, all) in by_function(requests) {
-        let failures = all.iter().rev().take_while(|request| request.outcome() != Outcome::Ok).count();
-        if failures >= LONG_OUTAGE && function != "cas" {
-            warnings
-                .push(format!("the last {failures} `{function}` requests did not succeed, so no recovery was seen"));
+        let last_failures = all.iter().rev().take_while(|request| request.outcome() != Outcome::Ok).count();
+        if last_failures >= LONG_OUTAGE && function != "cas" {
+            warnings.push(format!(
+                "the last {last_failures} `{function}` requests did not succeed, so no recovery was seen"
+            ));
         }
     }
+
     if ledger.commits.incomplete_lists > 0 {
         let times = plural(ledger.commits.incomplete_lists, "time");
         warnings.push(format!("list_committed_offsets left out a log with an acknowledged commit {times}"));

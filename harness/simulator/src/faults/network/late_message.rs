@@ -54,15 +54,19 @@ impl FaultFamily for LateMessage {
             1 => (Vec::new(), nodes),
             _ => (Vec::new(), Vec::new()),
         };
-        let mut up_to = |least: f64, most: f64| draw.chance.random_range(least.ln()..most.ln()).exp() as u64;
-        let (all_by_ms, few_by_ms, few) = (up_to(8.0, 400.0), up_to(50.0, 4_000.0), up_to(1.0, 12.0) as u32);
+
+        let mut log_uniform = |least: f64, most: f64| draw.chance.random_range(least.ln()..most.ln()).exp() as u64;
+        let all_by_ms = log_uniform(8.0, 400.0);
+        let few_by_ms = log_uniform(50.0, 4_000.0);
+        let few_count = log_uniform(1.0, 12.0) as u32;
         let is_all = draw.chance.random_bool(0.75);
+
         LateMessage {
             message: None,
             from,
             to,
             nth: 1,
-            count: (!is_all).then_some(few),
+            count: (!is_all).then_some(few_count),
             by_ms: if is_all { all_by_ms } else { few_by_ms },
             copy: !is_all && draw.chance.random_bool(0.5),
         }

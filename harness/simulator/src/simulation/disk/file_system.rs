@@ -100,18 +100,20 @@ impl FileSystem {
     pub fn open(&mut self, path: &Path, access: Access, now: Duration) -> io::Result<Entry> {
         let Access { read, write, append, truncate, create, create_new } = access;
         let writes = write || append;
-        let is_possible = match writes {
+        // The same combinations are invalid for `std::fs::OpenOptions`.
+        let is_valid = match writes {
             true => create_new || !(append && truncate),
             false => read && !(truncate || create || create_new),
         };
-        if !is_possible {
+        if !is_valid {
             return Err(io::Error::new(ErrorKind::InvalidInput, "these options exclude each other"));
         }
+
         match self.entry(path) {
             Ok(_) if create_new => Err(failure(ErrorKind::AlreadyExists, path, "the file exists")),
             Ok(Entry::Directory) if writes => Err(failure(ErrorKind::IsADirectory, path, "it is a directory")),
             Ok(entry) => {
-                if let (Entry::File(inode), true) = (&entry, truncate) {
+                if truncate && let Entry::File(inode) = &entry {
                     inode.content().set_length(0, now);
                     self.log_resize(&self.present_name(inode, path), &Pages::default());
                 }

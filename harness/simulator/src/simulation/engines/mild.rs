@@ -56,6 +56,7 @@ impl Turmoil {
         // At the end of a long partition, all held messages arrive at once. turmoil panics if its buffers are too
         // small.
         let mut sim = settings.tcp_capacity(1 << 16).udp_capacity(1 << 16).build();
+
         let names: Vec<Arc<str>> = hosts.iter().map(|(name, _)| Arc::clone(name)).collect();
         for (host, (name, process)) in hosts.into_iter().enumerate() {
             sim.host(&*name, move || {
@@ -66,18 +67,21 @@ impl Turmoil {
                 }
             });
         }
+
+        // Holding every link keeps turmoil from delivering messages itself.
         for (at, one) in names.iter().enumerate() {
             for other in &names[at + 1..] {
                 sim.hold(&**one, &**other);
             }
         }
+
         let addresses: Vec<IpAddr> = names.iter().map(|name| sim.lookup(&**name)).collect();
         let mut links = Vec::new();
-        let host = |address: IpAddr| addresses.iter().position(|known| *known == address).unwrap_or(0);
+        let host_at = |address: IpAddr| addresses.iter().position(|known| *known == address).unwrap_or(0);
         sim.links(|all| {
             for link in all {
                 let (one, other) = link.pair();
-                links.push(Link { one: host(one), other: host(other), messages: VecDeque::new() });
+                links.push(Link { one: host_at(one), other: host_at(other), messages: VecDeque::new() });
             }
         });
         Turmoil { sim, names, addresses, links }

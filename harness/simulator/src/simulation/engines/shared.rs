@@ -209,8 +209,10 @@ impl Driver {
     /// Returns the output of the future. If turmoil fails, the future is completed outside turmoil, and its next step
     /// returns the error.
     pub(crate) fn complete<T: 'static>(self, future: impl Future<Output = T> + 'static) -> T {
-        let (future, output) = (Rc::new(RefCell::new(Box::pin(future))), Rc::new(RefCell::new(None)));
-        let (inner_future, inner_output) = (Rc::clone(&future), Rc::clone(&output));
+        let future = Rc::new(RefCell::new(Box::pin(future)));
+        let output = Rc::new(RefCell::new(None));
+        let inner_future = Rc::clone(&future);
+        let inner_output = Rc::clone(&output);
         let task = poll_fn(move |context| {
             // A panic of the runner, such as in a user's invariant, must reach the caller. tokio would swallow it.
             let ended = match catch_unwind(AssertUnwindSafe(|| inner_future.borrow_mut().as_mut().poll(context))) {
@@ -221,6 +223,7 @@ impl Driver {
             inner_output.replace(Some(ended));
             Poll::Ready(Ok(()))
         });
+
         let mut sim = simulation(self.seed).tick_duration(TICK).build();
         sim.client("cluster", task);
         match catch_unwind(AssertUnwindSafe(|| sim.run())) {
@@ -229,6 +232,7 @@ impl Driver {
             Err(panicked) => _ = self.failure.set(host_context::message_of(panicked.as_ref())),
         }
         host_context::drop_tasks(|| drop(sim));
+
         let ended = output.take().unwrap_or_else(|| Ok(at_once(future.borrow_mut().as_mut())));
         ended.unwrap_or_else(|panicked| resume_unwind(panicked))
     }

@@ -124,8 +124,10 @@ impl Fabric {
         step: u64,
     ) -> (Due, u64) {
         self.passages.push(Passage { from, to, sent: step, arrived: None, bytes: 0, cause: None });
-        let (direction, number) = (self.direction(from, to), self.number(from, to, step));
+        let direction = self.direction(from, to);
+        let number = self.number(from, to, step);
         self.counts.sent += 1;
+
         let latency = self.latency(direction, number, step);
         let delivery = rules.delivery(from, to, number, datagram);
         let due = match (carriage, delivery) {
@@ -133,25 +135,27 @@ impl Fabric {
             (Carriage::Stream | Carriage::StreamEnd, Delivery::Lost(_)) => {
                 self.in_order(direction, step + latency + RETRANSMISSION_MS, carriage)
             }
-            (Carriage::Stream | Carriage::StreamEnd, Delivery::Late(more)) => {
-                self.in_order(direction, step + latency + more, carriage)
+            (Carriage::Stream | Carriage::StreamEnd, Delivery::Late(delay)) => {
+                self.in_order(direction, step + latency + delay, carriage)
             }
             (Carriage::Datagram, Delivery::Lost(_)) => {
                 self.counts.lost += 1;
                 Due::Never
             }
-            (Carriage::Datagram, Delivery::Late(more)) => Due::At(step + latency + more),
+            (Carriage::Datagram, Delivery::Late(delay)) => Due::At(step + latency + delay),
         };
+
         if let Some(tap) = &mut self.tap {
             let met_fault = due == Due::Held || delivery != Delivery::Late(0);
             tap.messages.push(Tapped::new(step + latency, due, met_fault));
         }
-        let code = match due {
+
+        let due_code = match due {
             Due::At(at) => at,
             Due::Held => u64::MAX - 1,
             Due::Never => u64::MAX,
         };
-        self.digest.update(&mix(&[number, code]).to_le_bytes());
+        self.digest.update(&mix(&[number, due_code]).to_le_bytes());
         (due, number)
     }
 

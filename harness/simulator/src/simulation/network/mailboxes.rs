@@ -150,23 +150,27 @@ impl Mailboxes {
     /// If the port is in use.
     pub(crate) fn bind(self: &Arc<Self>, process: Instance, port: u16) -> io::Result<Socket> {
         let mut state = lock(&self.state);
-        let free = |port: &u16| !state.ports.contains_key(&(process, *port));
+        let is_free = |port: &u16| !state.ports.contains_key(&(process, *port));
         let next =
             state.assigned.get(&process).map_or(FIRST_FREE_PORT, |last| last.checked_add(1).unwrap_or(FIRST_FREE_PORT));
+        // The search starts after the last assigned port and wraps around. Spare ports come last.
         let found = if port == 0 {
-            (next..=u16::MAX).chain(FIRST_FREE_PORT..next).chain(FIRST_SPARE_PORT..FIRST_FREE_PORT).find(free)
+            (next..=u16::MAX).chain(FIRST_FREE_PORT..next).chain(FIRST_SPARE_PORT..FIRST_FREE_PORT).find(is_free)
         } else {
-            Some(port).filter(free)
+            Some(port).filter(is_free)
         };
         let number = found.ok_or_else(|| io::Error::new(ErrorKind::AddrInUse, format!("port {port} is taken")))?;
         if port == 0 {
             state.assigned.insert(process, number);
         }
+
         state.has_twins |= process.is_second;
         let endpoint = state.udp.as_mut().map(|udp| udp.bind(process.host, number)).transpose()?;
         let own = (process, number);
         let port = Arc::clone(state.ports.entry(own).or_default());
-        let (mailboxes, exchanges, has_warned) = (Arc::clone(self), Mutex::default(), AtomicBool::new(false));
+        let mailboxes = Arc::clone(self);
+        let exchanges = Mutex::default();
+        let has_warned = AtomicBool::new(false);
         Ok(Socket::new(Box::new(Bound { mailboxes, own, port, endpoint, exchanges, has_warned })))
     }
 

@@ -13,16 +13,19 @@ pub(crate) fn run(script: &Script, server: &mut Setup, user: &str, database: &st
     let startup = wire::startup(&[("user", user), ("database", database), ("default_transaction_read_only", "off")]);
     let input = [startup, wire::query(&script.sql), wire::terminate()].concat();
     let output = server.exchange(&input).map_err(|error| failed(format!(": {error}")))?;
-    let mut states = Vec::new();
+
+    // Each `ReadyForQuery` (`Z`) has a transaction status: one follows the startup, one the script. `I` means that no
+    // transaction is open.
+    let mut statuses = Vec::new();
     for (kind, body) in wire::messages(&output, &mut 0) {
         match kind {
             b'E' => return Err(failed(describe(script, body))),
             b'G' => return Err(failed(": `COPY … FROM STDIN` gets no data here; use `INSERT`".to_owned())),
-            b'Z' => states.extend_from_slice(body),
+            b'Z' => statuses.extend_from_slice(body),
             _ => {}
         }
     }
-    match states[..] {
+    match statuses[..] {
         [_, b'I'] => Ok(()),
         [_, _] => Err(failed(": it begins a transaction, and does not commit it".to_owned())),
         _ => Err(failed(": the server closed the connection".to_owned())),

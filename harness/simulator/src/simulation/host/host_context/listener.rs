@@ -154,14 +154,17 @@ impl Subscriber for Listener {
         if task_spans::is_wanted(attributes.metadata()) {
             return task_spans::spawn(attributes);
         }
+
+        // The id of one of turmoil's spans encodes the host that the span names.
         if attributes.metadata().target().starts_with("turmoil") {
-            let mut name = HostOfSpan(NOBODY);
-            attributes.record(&mut name);
-            return Id::from_u64(if name.0 == NOBODY { OTHER } else { name.0 as u64 + FIRST_HOST });
+            let mut host = HostOfSpan(NOBODY);
+            attributes.record(&mut host);
+            return Id::from_u64(if host.0 == NOBODY { OTHER } else { host.0 as u64 + FIRST_HOST });
         }
         if current() == NOBODY {
             return Id::from_u64(OTHER);
         }
+
         count_activity();
         let parent = match attributes.parent() {
             Some(parent) => recorded(parent).map_or(Parent::Current, Parent::Span),
