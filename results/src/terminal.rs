@@ -65,20 +65,25 @@ pub fn failure(
         let explanation = explanation.cloned().unwrap_or_else(|| finding::derived_explanation(record, anomaly, events));
         lines.extend(details(record, anomaly, events, &explanation, depth));
     }
+
     if let Some(shrunk) = &record.shrunk {
         lines.push(label("needs", &(record.needs().unwrap_or_default() + shrunk.minimality())));
     }
     lines.extend(explanation.and_then(Explanation::steadiness).map(|words| label("timing", &words)));
+
     // `held` would mislead if no operation succeeded, or if reduction removed the harm that clients saw.
     let has_lost_harm = explanation.is_some_and(|explanation| explanation.has_lost_harm(record));
     if !record.fingerprint.is_empty() && record.operations.ok > 0 && !has_lost_harm {
         lines.push(label("held", &record.fingerprint.join(", ")));
     }
-    let is_new = |level: &&RuledOut| record.claims.iter().all(|claim| claim.claim != level.level);
-    let above: Vec<String> = record.ruled_out_by.iter().filter(is_new).map(ruled_out).collect();
-    if !above.is_empty() {
-        lines.push(label("not", &above.join(", ")));
+
+    // Only the violated guarantees that the mode does not claim are listed here.
+    let is_unclaimed = |level: &&RuledOut| record.claims.iter().all(|claim| claim.claim != level.level);
+    let violated: Vec<String> = record.ruled_out_by.iter().filter(is_unclaimed).map(ruled_out).collect();
+    if !violated.is_empty() {
+        lines.push(label("not", &violated.join(", ")));
     }
+
     lines.push(label("replay", &ReplayCommand::from_record(record).line(program)));
     lines.extend(record.keep_command(program).map(|keep| label("keep", &keep)));
     if let Some(directory) = &record.directory {

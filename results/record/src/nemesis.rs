@@ -159,9 +159,11 @@ impl<'a> FaultTracker<'a> {
     /// Ends the open faults that the action means. If it names nodes, it ends them only on those nodes.
     fn end(&mut self, action: &Action<'a>, meaning: Meaning<'a>) {
         let is_per_node = matches!(meaning, Meaning::Restarts | Meaning::Resumes);
+        // A word such as `one` selects nodes without naming them. The completion names them.
         let is_selection = matches!(&action.event.value, Value::Text(word) if &**word != "all");
         let value = action.result.filter(|_| is_per_node && is_selection).unwrap_or(&action.event.value);
         let named = nodes(value);
+
         // If several faults of this kind are open, the event ends the one that began with the same value.
         let is_same = |fault: &RecordedFault<'a>| {
             !is_per_node && *value != Value::Nil && self.is_ended_by(fault, meaning) && fault.began.value == *value
@@ -170,17 +172,20 @@ impl<'a> FaultTracker<'a> {
         // A word such as `healed` looks like a node, but no fault has it.
         let is_known = self.open.iter().any(|fault| fault.nodes.iter().any(|node| named.contains(node)));
         let is_for_all = named.is_empty() || !(is_per_node || is_known || matches!(value, Value::List(_)));
+
         for (at, fault) in std::mem::take(&mut self.open).into_iter().enumerate() {
             if !self.is_ended_by(&fault, meaning) || same.is_some_and(|same| same != at) {
                 self.open.push(fault);
                 continue;
             }
-            let (back, left): (Vec<String>, Vec<String>) =
+            let (freed, affected): (Vec<String>, Vec<String>) =
                 fault.nodes.iter().cloned().partition(|node| is_for_all || named.contains(node));
-            if !back.is_empty() || left.is_empty() {
-                self.closed.push(RecordedFault { ended: Some(action.event), nodes: back, ..fault.clone() });
+            if !freed.is_empty() || affected.is_empty() {
+                self.closed.push(RecordedFault { ended: Some(action.event), nodes: freed, ..fault.clone() });
             }
-            self.open.extend((!left.is_empty()).then_some(RecordedFault { nodes: left, ..fault }));
+            if !affected.is_empty() {
+                self.open.push(RecordedFault { nodes: affected, ..fault });
+            }
         }
     }
 }
@@ -260,15 +265,19 @@ pub fn records(history: &History) -> Vec<FaultRecord> {
     if history.nemesis().is_empty() {
         return Vec::new();
     }
+
     let timed = history.operations().filter_map(|operation| Some((operation.invoked(), operation.invoked_at()?)));
     let timed: Vec<(EventPosition, u64)> = timed.collect();
+    // An event without a time takes that of the invocation before it.
     let time = |event: &NemesisEvent| match timed.partition_point(|(position, _)| *position < event.position) {
         _ if timed.is_empty() => u64::from(event.position) * 1_000_000,
         before => event.time.unwrap_or(timed[before.saturating_sub(1)].1),
     };
+
     let (invoked, mut completed): (Vec<_>, Vec<_>) =
-        history.operations().map(|one| (one.invoked(), one.completed())).unzip();
+        history.operations().map(|operation| (operation.invoked(), operation.completed())).unzip();
     completed.sort_unstable();
+
     let record = |(fault, id): (RecordedFault<'_>, u32)| {
         let (from, to) = fault.events();
         FaultRecord {
@@ -279,6 +288,7 @@ pub fn records(history: &History) -> Vec<FaultRecord> {
             began: Some(time(fault.began)),
             ended: fault.ended.map(|ended| time(ended).max(time(fault.began))),
             effects: Default::default(),
+            // Those invoked before the fault ended, without those completed before it began.
             operations: (invoked.partition_point(|at| *at < to) - completed.partition_point(|at| *at <= from)) as u64,
         }
     };

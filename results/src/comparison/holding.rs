@@ -135,22 +135,26 @@ const LATE: &str = "A cross is an access by a node that had already been replace
 impl Lane {
     /// Each tenure goes into the first row that is free.
     fn new(mode: &ModeRecord, timeline: &TimelineRecord, nodes: &[&str], top: f64, x: impl Fn(f64) -> f64) -> Lane {
-        let (name, tenures) = (mode.short_name(), tenures(&timeline.held));
-        let mut rows: Vec<f64> = Vec::new();
+        let name = mode.short_name();
+        let tenures = tenures(&timeline.held);
+
+        let mut row_ends: Vec<f64> = Vec::new();
         let mut bars = Vec::new();
         let mut places: Vec<(&str, f64)> = Vec::new();
         for tenure in &tenures {
-            let row = rows.iter().position(|&taken| taken <= tenure.from).unwrap_or(rows.len());
-            match rows.get_mut(row) {
+            let row = row_ends.iter().position(|&taken| taken <= tenure.from).unwrap_or(row_ends.len());
+            match row_ends.get_mut(row) {
                 Some(taken) => *taken = tenure.to,
-                None => rows.push(tenure.to),
+                None => row_ends.push(tenure.to),
             }
+
             let y = top + ROW * row as f64;
             places.push((tenure.node, y));
             let colour = nodes.iter().position(|node| *node == tenure.node).unwrap_or(0) % 5;
             bars.extend(tenure.bars(name, colour, y, &x));
         }
-        let height = ROW * rows.len().max(1) as f64;
+
+        let height = ROW * row_ends.len().max(1) as f64;
         let overlaps = overlaps(&tenures);
         let total: f64 = overlaps.iter().map(|(from, to)| to - from).sum();
         let y_of = |node: &str| places.iter().rfind(|(other, _)| *other == node).map_or(top, |(_, y)| *y);

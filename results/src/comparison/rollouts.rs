@@ -36,11 +36,15 @@ impl Study {
         type Column = (&'static str, fn(&RolloutRecord) -> String);
         let strategies: Vec<(&MeasuredMode, &RolloutRecord)> =
             self.modes.iter().filter_map(|mode| Some((mode, mode.rollout.as_ref()?))).collect();
-        strategies.first()?;
+        if strategies.is_empty() {
+            return None;
+        }
+
         let mut table = Table::new(self, "Rollouts", &strategies.iter().map(|(mode, _)| *mode).collect::<Vec<_>>());
         for (row, (mode, rollout)) in table.rows.iter_mut().zip(&strategies) {
             row.name = visible(&format!("{} {}", mode.system, rollout.strategy));
         }
+
         let columns: [Column; 4] = [
             ("harmed", |rollout| grouped(rollout.harmed as u64)),
             ("share", |rollout| format!("{:.1} %", rollout.share())),
@@ -48,9 +52,11 @@ impl Study {
             ("gone after", |rollout| rollout.bad_for_ms.map_or("good".to_owned(), |time| format!("{time:.0} ms"))),
         ];
         let has_bad_version = strategies.iter().any(|(_, rollout)| rollout.bad_for_ms.is_some());
+        // The last column applies only to a bad version.
         for (name, text) in &columns[..if has_bad_version { 4 } else { 3 }] {
             table.add(NO_TOPIC, "", name, &|mode| Cell::text(mode.rollout.as_ref().map(text).unwrap_or_default()));
         }
+
         let legend = "Gone after: time from a bad version's first failure to its last";
         let table = Table {
             legend: has_bad_version.then(|| legend.to_owned()).into_iter().collect(),

@@ -58,7 +58,8 @@ pub struct LateRecord {
 impl TimelineRecord {
     /// Derives the timeline of a run from its trace. Returns `None` if no node held a role alone.
     pub fn new(record: &RunRecord, trace: &[TraceLine]) -> Option<TimelineRecord> {
-        let (from, to) = (record.phases.begun, record.phases.healed);
+        let from = record.phases.begun;
+        let to = record.phases.healed;
         let mut held = Vec::new();
         for (node, bands) in bands(record, trace, to) {
             for band in bands.into_iter().filter(|band| band.to > from && band.from < to) {
@@ -78,10 +79,12 @@ impl TimelineRecord {
             }
         }
         held.shared_sort_by(|a, b| a.from_ms.total_cmp(&b.from_ms));
+
         let late = late(record, trace).into_iter().filter(|late| late.at_ms <= milliseconds(to)).collect();
-        let timeline =
-            TimelineRecord { seed: record.seed, from_ms: milliseconds(from), to_ms: milliseconds(to), held, late };
-        (!timeline.held.is_empty()).then_some(timeline)
+        if held.is_empty() {
+            return None;
+        }
+        Some(TimelineRecord { seed: record.seed, from_ms: milliseconds(from), to_ms: milliseconds(to), held, late })
     }
 
     /// Converts the times of a run whose simulation had this many steps in a millisecond.

@@ -16,12 +16,15 @@ impl Report<'_> {
     }
 
     fn verdict_of_study(&self, ranked: &[&MeasuredMode]) -> Option<String> {
-        let (first, others) = ranked.split_first().filter(|(first, others)| {
-            !others.is_empty() && !first.situations.is_empty() && !self.scenario.need.is_empty() && self.qualified() > 0
-        })?;
+        let (first, others) = ranked.split_first()?;
+        if others.is_empty() || first.situations.is_empty() || self.scenario.need.is_empty() || self.qualified() == 0 {
+            return None;
+        }
         if ranked.iter().any(|mode| mode.is_withheld()) {
             return Some("Too few requests to name a winner".to_owned());
         }
+
+        // A rival is a mode that the first one does not beat.
         let rivals: Vec<&MeasuredMode> = others.iter().copied().filter(|other| !self.beats(first, other)).collect();
         if rivals.is_empty() {
             let reasons = self.reasons(first, others);
@@ -38,6 +41,8 @@ impl Report<'_> {
                 None => format!("Ahead with these settings: {reasons}"),
             });
         }
+
+        // Rivals that another mode beats are left out, unless that leaves none.
         let is_unbeaten = |rival: &&MeasuredMode| !others.iter().any(|other| self.beats(other, rival));
         let unbeaten: Vec<&MeasuredMode> = rivals.iter().copied().filter(is_unbeaten).collect();
         let rivals = if unbeaten.is_empty() { rivals } else { unbeaten };
@@ -64,6 +69,7 @@ impl Report<'_> {
             rivals.iter().partition(|rival| self.advantages(rival, first).is_empty());
         different.truncate(NAMED);
         let name = self.label(first);
+
         let mut clauses = Vec::new();
         if !equal.is_empty() {
             let mut names: Vec<String> = [first].iter().chain(&equal).map(|mode| self.label(mode)).collect();
@@ -72,6 +78,7 @@ impl Report<'_> {
             }
             clauses.push(format!("{} do not differ clearly", listed(&names)));
         }
+
         // After a list of equals, a bare "is faster" would contradict that list.
         let common = self.common_advantages(first, &different);
         if common.is_empty() || !equal.is_empty() {
@@ -79,6 +86,7 @@ impl Report<'_> {
         } else {
             clauses.push(format!("{name} {}", predicate(&common, 1)));
         }
+
         for (respects, names) in self.grouped(&different, |rival| self.advantages(rival, first)) {
             clauses.push(format!("{} {}", listed(&names), predicate(&respects, names.len())));
         }

@@ -60,11 +60,15 @@ impl Cause {
         trace: &[TraceLine],
         trigger: Option<TraceLine>,
     ) -> Option<Cause> {
-        let anomaly = failing(record).filter(|_| !record.nodes.is_empty())?;
+        if record.nodes.is_empty() {
+            return None;
+        }
+        let anomaly = failing(record)?;
         let wrong = wrong_operation(anomaly, history);
-        let is_transaction = wrong.is_some_and(|wrong| wrong.function() == "txn");
-        let cycle_sentence = cycles::sentence(anomaly).filter(|_| is_transaction);
         let replaced = wrong.and_then(|wrong| roles::replaced(record, trace, wrong));
+
+        let is_transaction = wrong.is_some_and(|wrong| wrong.function() == "txn");
+        let cycle_sentence = if is_transaction { cycles::sentence(anomaly) } else { None };
         let values = LongValues::in_anomaly(history, anomaly);
         let mut symptom = match cycle_sentence {
             Some(sentence) => values.apply(&sentence),
@@ -73,6 +77,7 @@ impl Cause {
         if let Some(transaction) = trigger.as_ref().and_then(|trigger| trigger.number("transaction")) {
             symptom = format!("in transaction {transaction}, {symptom}");
         }
+
         Some(Cause {
             title: title(record, anomaly, history),
             symptom,

@@ -129,8 +129,9 @@ pub(crate) fn bands<'a>(record: &'a RunRecord, trace: &'a [TraceLine], end: u64)
         let first = Band { from: 0, to: end, state: State::Up, epoch: None, version: Some(1) };
         bands.iter_mut().for_each(|bands| bands.push(first));
     }
+
     // The state of each node before it was paused.
-    let mut before: Vec<(State<'a>, Option<Epoch>)> = vec![(State::Up, None); record.nodes.len()];
+    let mut before_pause: Vec<(State<'a>, Option<Epoch>)> = vec![(State::Up, None); record.nodes.len()];
     for line in trace {
         let Some(&row) = rows.get(line.node.as_str()) else { continue };
         let (state, epoch) = match (line.event.as_str(), line.fields.get("role").and_then(Json::as_str)) {
@@ -148,9 +149,10 @@ pub(crate) fn bands<'a>(record: &'a RunRecord, trace: &'a [TraceLine], end: u64)
                 Some(Band { state: State::Holds(role), epoch, .. }) => (State::HoldsStill(role), *epoch),
                 _ => (State::Still, None),
             },
-            ("resumed", _) if bands[row].last().is_some_and(|last| last.state.is_paused()) => before[row],
+            ("resumed", _) if bands[row].last().is_some_and(|last| last.state.is_paused()) => before_pause[row],
             _ => continue,
         };
+
         let bands = &mut bands[row];
         // Programs start before their trace does.
         if bands.is_empty() && matches!(state, State::Down | State::Still) {
@@ -160,8 +162,10 @@ pub(crate) fn bands<'a>(record: &'a RunRecord, trace: &'a [TraceLine], end: u64)
             && state.is_paused()
             && !last.state.is_paused()
         {
-            before[row] = (last.state, last.epoch);
+            before_pause[row] = (last.state, last.epoch);
         }
+
+        // The new state ends the last band. A band without duration is dropped.
         if let Some(last) = bands.last_mut() {
             if last.state == state && last.epoch == epoch {
                 continue;
@@ -173,6 +177,7 @@ pub(crate) fn bands<'a>(record: &'a RunRecord, trace: &'a [TraceLine], end: u64)
         }
         bands.push(Band { from: line.time, to: end.max(line.time), state, epoch, version: versions[row] });
     }
+
     let usual = usual(&bands);
     for band in bands.iter_mut().flatten() {
         if let State::Passes(role) = band.state
@@ -181,6 +186,7 @@ pub(crate) fn bands<'a>(record: &'a RunRecord, trace: &'a [TraceLine], end: u64)
             band.state = State::Usual(role);
         }
     }
+
     record.nodes.iter().map(String::as_str).zip(bands).collect()
 }
 

@@ -60,10 +60,11 @@ pub(crate) enum StepKind {
 
 /// Returns all transactions.
 pub(crate) fn transactions<'a>(trace: &'a [TraceLine], explanation: Option<&Explanation>) -> Vec<Transaction<'a>> {
-    let new = |id, name| Transaction { id, name, coordinator: None, steps: Vec::new() };
+    let new_transaction = |id, name| Transaction { id, name, coordinator: None, steps: Vec::new() };
     let named = explanation.iter().flat_map(|explanation| &explanation.transactions);
-    let mut found = Vec::from_iter(named.map(|(id, name)| new(*id, visible(name))));
+    let mut found = Vec::from_iter(named.map(|(id, name)| new_transaction(*id, visible(name))));
     let mut places: HashMap<u64, usize> = found.iter().map(|transaction| transaction.id).zip(0..).collect();
+
     for line in trace {
         let Some(id) = line.number("transaction") else { continue };
         let commits = || line.text("outcome") == Some("commit");
@@ -77,8 +78,10 @@ pub(crate) fn transactions<'a>(trace: &'a [TraceLine], explanation: Option<&Expl
             "ended" => StepKind::Ended(commits()),
             _ => continue,
         };
+
+        // A transaction that the explanation does not name is numbered: `T1`, `T2`.
         let place = *places.entry(id).or_insert_with(|| {
-            found.push(new(id, format!("T{}", found.len() + 1)));
+            found.push(new_transaction(id, format!("T{}", found.len() + 1)));
             found.len() - 1
         });
         let transaction = &mut found[place];

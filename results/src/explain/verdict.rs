@@ -118,19 +118,22 @@ pub(crate) fn allowed_overload(record: &RunRecord) -> Option<&AnomalyRecord> {
     record.anomalies.iter().find(|anomaly| !anomaly.claimed && anomaly.name == "metastable-failure")
 }
 
+/// The verdict line of a valid run: the claims of `subject`, and whether they were exercised.
 fn held(record: &RunRecord, subject: &str) -> String {
     let promises = promises(record);
     let claims: Vec<String> = record.claims.iter().map(|claim| visible(&claim.claim)).collect();
+
     if allowed_overload(record).is_some() {
         let claims = if claims.is_empty() { "nothing".to_owned() } else { format!("only {}", claims.join(", ")) };
         return format!(
             "{subject} stayed overloaded after the fault had ended, a metastable failure; it {promises} {claims}"
         );
     }
-    let idle: Vec<String> = record.unexercised().map(visible).collect();
+
+    let unexercised: Vec<String> = record.unexercised().map(visible).collect();
     match &claims[..] {
-        claims if !idle.is_empty() => {
-            format!("{subject} {promises} {}; none broke; not exercised: {}", claims.join(", "), idle.join(", "))
+        claims if !unexercised.is_empty() => {
+            format!("{subject} {promises} {}; none broke; not exercised: {}", claims.join(", "), unexercised.join(", "))
         }
         [] => format!("{subject} {promises} nothing; no errors were found"),
         [claim] => format!("{subject} {promises} {claim}; it held"),

@@ -89,13 +89,16 @@ impl Witness {
         answers: &HashMap<u64, Answer<'_>>,
     ) -> Option<Witness> {
         let named = named(anomaly);
-        let wanted: HashMap<u64, usize> = named.iter().enumerate().map(|(place, &index)| (index, place)).collect();
+        let place_by_index: HashMap<u64, usize> =
+            named.iter().enumerate().map(|(place, &index)| (index, place)).collect();
         let mut found: Vec<(usize, OperationId)> = history
             .operations()
-            .filter_map(|operation| wanted.get(&operation.index()).map(|&place| (place, operation.id())))
+            .filter_map(|operation| place_by_index.get(&operation.index()).map(|&place| (place, operation.id())))
             .collect();
+        // The operations keep the order in which the anomaly names them.
         found.shared_sort_by(Ord::cmp);
         found.dedup_by_key(|(place, _)| *place);
+
         let is_numbered = is_numbered(anomaly, history);
         let label = |n: usize, id: OperationId| match is_numbered {
             true => format!("#{}", history.operation(id).index()),
@@ -106,6 +109,8 @@ impl Witness {
         let proof = |(n, (_, id))| proof(label(n, id), history.operation(id), answers, &long_values, &clients);
         let proofs: Vec<Proof> = found.into_iter().enumerate().map(proof).collect();
         let missing = named.into_iter().filter(|index| proofs.iter().all(|proof| proof.index != *index)).collect();
+
+        // Without operations, the witness covers the time around the anomaly.
         let (from, to) = match (proofs.iter().map(|proof| proof.from).min(), anomaly.at) {
             (Some(from), _) => {
                 let to = proofs.iter().map(|proof| proof.to.unwrap_or(proof.from)).max().unwrap_or(from);

@@ -47,6 +47,7 @@ pub fn draw(folder: &Path, drawing: Drawing) -> Result<PathBuf, ReadError> {
     let plan = migrate::plan(read_json(&file)?).map_err(|error| unreadable(&file, &error))?.json;
     let (history, trace) = read_events(folder)?;
     let messages = read_packed(&folder.join(MESSAGES))?;
+
     let (name, text) = match drawing {
         Drawing::Page => {
             let page = RunPage { record: &record, history: &history, trace: &trace, messages: &messages, plan: &plan };
@@ -64,7 +65,8 @@ pub fn draw(folder: &Path, drawing: Drawing) -> Result<PathBuf, ReadError> {
         }
         Drawing::Jepsen => return write_store(folder, &record, &history),
     };
-    let links = links::read(folder).filter(|_| drawing == Drawing::Page);
+
+    let links = if drawing == Drawing::Page { links::read(folder) } else { None };
     let text = links.map(|links| links.fill(&text, folder)).unwrap_or(text);
     write_beside(folder, name, &text).map_err(|error| ReadError(error.to_string()))
 }
@@ -96,15 +98,18 @@ pub fn trace_of(folder: &Path, index: u64) -> Result<String, ReadError> {
 
 /// Writes a run in the layout of a Jepsen store: by name and time, with links to the latest run.
 fn write_store(folder: &Path, record: &RunRecord, history: &History) -> Result<PathBuf, ReadError> {
+    // The time in the store's path is that at which the verdict was written.
     let path = folder.join("verdict.json");
     let written = fs::metadata(&path).and_then(|file| file.modified()).map_err(|error| unreadable(&path, &error))?;
-    let since = written.duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64);
-    let time = DateTime::from_timestamp_millis(since).unwrap_or_default().format("%Y%m%dT%H%M%S%.3fZ").to_string();
+    let unix_ms = written.duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64);
+    let time = DateTime::from_timestamp_millis(unix_ms).unwrap_or_default().format("%Y%m%dT%H%M%S%.3fZ").to_string();
     let place = format!("store/{}/{time}", record.run);
+
     // The name comes from a file, and must not lead out of the store.
     if Path::new(&record.run).file_name().is_none_or(|name| *name != *record.run) {
         return Err(unreadable(&path, &format!("found the run {:?}, expected a name without slashes", record.run)));
     }
+
     let write = || {
         let mut locked = Folder::lock(folder)?;
         fs::create_dir_all(folder.join(&place)).map_err(WriteError::at(folder))?;

@@ -119,6 +119,7 @@ fn results(record: &RunRecord) -> String {
     };
     let claims =
         record.claims.iter().map(|claim| format!("{} {{:valid? {}}}", keyword(&claim.claim), valid(claim.verdict)));
+
     let broken: Vec<&AnomalyRecord> = record.anomalies.iter().filter(|anomaly| anomaly.claimed).collect();
     let mut kinds: Vec<&str> = broken.iter().map(|anomaly| anomaly.name.as_str()).collect();
     kinds.sort_unstable();
@@ -130,9 +131,11 @@ fn results(record: &RunRecord) -> String {
         });
         format!("{} [{}]", keyword(kind), found.collect::<Vec<_>>().join(" "))
     };
-    let mut not: Vec<String> = broken.iter().map(|anomaly| keyword(&anomaly.breaks)).collect();
-    not.sort_unstable();
-    not.dedup();
+
+    let mut ruled_out: Vec<String> = broken.iter().map(|anomaly| keyword(&anomaly.breaks)).collect();
+    ruled_out.sort_unstable();
+    ruled_out.dedup();
+
     let outcomes = record.operations;
     format!(
         "{{:valid? {},\n :stats {{:ok-count {}, :fail-count {}, :info-count {}}},\n :workload {{:valid? {}, {},\n  :anomaly-types [{}],\n  :anomalies {{{}}},\n  :not #{{{}}}}}}}\n",
@@ -144,6 +147,6 @@ fn results(record: &RunRecord) -> String {
         claims.collect::<Vec<_>>().join(", "),
         kinds.iter().map(|kind| keyword(kind)).collect::<Vec<_>>().join(" "),
         kinds.iter().map(of_kind).collect::<Vec<_>>().join(", "),
-        not.join(" "),
+        ruled_out.join(" "),
     )
 }

@@ -32,6 +32,7 @@ pub fn request(record: &RunRecord, history: &History, trace: &[TraceLine], spans
             events.entry(operation).or_default().push(event(line));
         }
     }
+
     let mut services: LiteMap<&str, Vec<Json>> = LiteMap::new();
     for operation in history.operations().filter(|operation| operation.invoked_at().is_some()) {
         let events = events.remove(&operation.index()).unwrap_or_default();
@@ -40,6 +41,7 @@ pub fn request(record: &RunRecord, history: &History, trace: &[TraceLine], spans
     for span in spans {
         services.entry(&span.node).or_default().push(of_host(span, record.phases.ended));
     }
+
     let resource = |name: &str| {
         let attributes = [
             ("service.name", json!(name)),
@@ -55,10 +57,12 @@ pub fn request(record: &RunRecord, history: &History, trace: &[TraceLine], spans
     json!({"resourceSpans": services.collect::<Vec<_>>()}).to_string()
 }
 
+/// Converts an operation to the root span of its trace. One that never completed lasts until the end of the run.
 fn of_operation(operation: Operation<'_>, record: &RunRecord, events: Vec<Json>) -> Json {
     let context = SpanContext::root(SpanId::operation(operation.index()));
     let began = operation.invoked_at().unwrap_or_default();
     let ended = operation.completed_at().unwrap_or(record.phases.ended);
+
     let was_active =
         |from: Option<u64>, to: Option<u64>| from.is_some_and(|from| from <= ended) && to.is_none_or(|to| to >= began);
     let faults = record.applied_faults.iter().filter(|fault| was_active(fault.began, fault.ended));
@@ -72,6 +76,7 @@ fn of_operation(operation: Operation<'_>, record: &RunRecord, events: Vec<Json>)
     if !faults.is_empty() {
         attributes.push(attribute("shakedown.faults", &Json::Array(faults)));
     }
+
     let status = match operation.outcome() {
         Outcome::Ok => json!({"code": OK}),
         outcome => {
@@ -96,24 +101,27 @@ fn of_operation(operation: Operation<'_>, record: &RunRecord, events: Vec<Json>)
 fn of_host(line: &SpanLine, end: u64) -> Json {
     let mut fields = line.fields.clone();
     // tracing-opentelemetry gives these fields a meaning.
-    let mut special = |name: &str| match fields.shift_remove(name) {
+    let mut take_field = |name: &str| match fields.shift_remove(name) {
         Some(Json::String(text)) => Some(text),
         _ => None,
     };
-    let name = special("otel.name").unwrap_or_else(|| line.name.clone());
-    let stated = special("otel.kind").and_then(|kind| KINDS.iter().position(|known| kind.eq_ignore_ascii_case(known)));
-    let code = special("otel.status_code").map(|code| if code.eq_ignore_ascii_case("ok") { OK } else { ERROR });
-    let description = special("otel.status_description");
+    let name = take_field("otel.name").unwrap_or_else(|| line.name.clone());
+    let stated_kind =
+        take_field("otel.kind").and_then(|kind| KINDS.iter().position(|known| kind.eq_ignore_ascii_case(known)));
+    let code = take_field("otel.status_code").map(|code| if code.eq_ignore_ascii_case("ok") { OK } else { ERROR });
+    let description = take_field("otel.status_description");
+
     let (kind, ended, status) = match line.kind {
         SpanKind::Message if line.ended.is_none() => (PRODUCER, line.began, Some((ERROR, Some("lost".to_owned())))),
         SpanKind::Message => (PRODUCER, line.ended.unwrap_or(end), None),
         SpanKind::Sync => (INTERNAL, line.ended.unwrap_or(end), None),
         SpanKind::Span => (
-            stated.map_or(INTERNAL, |kind| kind as u8),
+            stated_kind.map_or(INTERNAL, |kind| kind as u8),
             line.ended.unwrap_or(end),
             code.map(|code| (code, description)),
         ),
     };
+
     let mut span = json!({
         "traceId": line.trace,
         "spanId": line.span,

@@ -22,6 +22,7 @@ const FIRST_NODE: usize = 3;
 pub(crate) fn trace(record: &RunRecord, history: &History, trace: &[TraceLine]) -> String {
     let end = record.phases.ended;
     let mut events = vec![named("process_name", CLIENTS, 0, "clients"), named("process_name", FAULTS, 0, "faults")];
+
     for (nth, (node, bands)) in roles::bands(record, trace, end).into_iter().enumerate() {
         let process = FIRST_NODE + nth;
         events.push(named("process_name", process, 0, node));
@@ -30,17 +31,22 @@ pub(crate) fn trace(record: &RunRecord, history: &History, trace: &[TraceLine]) 
             slice((process, 0), band.from..band.to, format!("{}{epoch}", band.word()), json!({}))
         }));
     }
-    let places: HashMap<&str, usize> = record.nodes.iter().map(String::as_str).zip(FIRST_NODE..).collect();
+
+    // Each line of the trace is an instant event (`i`) on a thread of its node.
+    let process_by_node: HashMap<&str, usize> = record.nodes.iter().map(String::as_str).zip(FIRST_NODE..).collect();
     events.extend(trace.iter().filter_map(|line| {
-        let process = places.get(line.node.as_str())?;
-        let (at, fields) = (microseconds(line.time), &line.fields);
+        let process = process_by_node.get(line.node.as_str())?;
+        let at = microseconds(line.time);
+        let fields = &line.fields;
         Some(json!({"ph": "i", "s": "t", "pid": process, "tid": 1, "ts": at, "name": line.event, "args": fields}))
     }));
+
     for operation in history.operations() {
         let Some(from) = operation.invoked_at() else { continue };
         let to = operation.completed_at().unwrap_or(end);
         events.push(slice((CLIENTS, operation.process()), from..to, operation_words(operation), answer(operation)));
     }
+
     for (nth, fault) in record.applied_faults.iter().enumerate() {
         let Some(from) = fault.began else { continue };
         let place = (FAULTS, nth as u32);
@@ -48,6 +54,7 @@ pub(crate) fn trace(record: &RunRecord, history: &History, trace: &[TraceLine]) 
         let what = format!("{} {}", fault.kind, fault.description);
         events.push(slice(place, from..fault.ended.unwrap_or(end), what, json!(fault.effects)));
     }
+
     json!({"displayTimeUnit": "ms", "traceEvents": events}).to_string()
 }
 

@@ -79,12 +79,14 @@ impl<'a> Analysis<'a> {
         let RunPage { record, history, .. } = self.page;
         let is_failing = |anomaly: &AnomalyRecord| self.failing.is_some_and(|failing| std::ptr::eq(failing, anomaly));
         let others = record.anomalies.iter().filter(|anomaly| !is_failing(anomaly));
+        // The anomaly that fails the run comes first.
         let (anomalies, mut all): (Vec<&AnomalyRecord>, Vec<Witness>) = self
             .failing
             .into_iter()
             .chain(others)
             .filter_map(|anomaly| Some((anomaly, Witness::new(anomaly, history, &self.answers)?)))
             .unzip();
+
         // Users run a weak mode of a real server in order to see what it allows.
         let shows_allowed = self.failing.is_none() && record.has_programs();
         let has_main = anomalies.first().is_some_and(|first| is_failing(first) || shows_allowed);

@@ -174,24 +174,28 @@ fn extent(record: &RunRecord, lines: usize, end: u64) -> Fact {
 fn regions(record: &RunRecord, plan: &Json) -> Option<Fact> {
     let deployment = &plan["deployment"];
     // A comparison without regions uses these to place its nodes and clients.
-    let names: Vec<&str> = deployment["regions"].as_array()?.iter().filter_map(|one| one["name"].as_str()).collect();
+    let names: Vec<&str> =
+        deployment["regions"].as_array()?.iter().filter_map(|region| region["name"].as_str()).collect();
     if matches!(names[..], ["all"] | ["majority", "minority"] | ["minority", "majority"]) {
         return None;
     }
+
     let region = |region: &Json| {
         // A region still lists the nodes that shrinking has removed.
         let nodes = region["nodes"].as_array()?.iter().filter_map(Json::as_str);
-        let nodes: Vec<&str> = nodes.filter(|node| record.nodes.iter().any(|left| left == node)).collect();
+        let nodes: Vec<&str> = nodes.filter(|node| record.nodes.iter().any(|kept| kept == node)).collect();
         let nodes = if nodes.is_empty() { "only clients".to_owned() } else { nodes.join(" ") };
         Some(format!("{} ({nodes})", region["name"].as_str()?))
     };
     let round_trip =
         |pair: &Json| Some(format!("{}-{} {} ms", pair[0].as_str()?, pair[1].as_str()?, pair[2].as_u64()?));
+
     let regions: Vec<String> = deployment["regions"].as_array()?.iter().filter_map(region).collect();
     let round_trips: Vec<String> =
         deployment["rtt_ms"].as_array().into_iter().flatten().filter_map(round_trip).collect();
     let factor = deployment["timeout_factor"].as_u64().filter(|factor| *factor > 1);
     let timeouts = factor.map(|factor| format!("timeouts {factor} times as long")).unwrap_or_default();
+
     let mut parts = vec![regions.join(", "), round_trips.join(", "), timeouts];
     parts.retain(|part| !part.is_empty());
     (!regions.is_empty()).then(|| Fact::new("regions", clipped(&parts.join("; "), 400)))
@@ -234,13 +238,15 @@ fn claims(record: &RunRecord, explanation: Option<&Explanation>) -> Vec<Claim> {
 
 /// Says why a run is invalid although some or all of its claims held.
 fn claims_note(record: &RunRecord, explanation: Option<&Explanation>) -> Option<&'static str> {
-    let is = |verdict: VerdictWord| move |claim: &&ClaimRecord| claim.verdict == verdict;
-    let held = record.claims.iter().filter(is(VerdictWord::Valid)).count();
-    let broken: Vec<&ClaimRecord> = record.claims.iter().filter(is(VerdictWord::Invalid)).collect();
     if record.verdict != VerdictWord::Invalid || record.example().is_some() {
         return None;
     }
+
+    let is = |verdict: VerdictWord| move |claim: &&ClaimRecord| claim.verdict == verdict;
+    let held = record.claims.iter().filter(is(VerdictWord::Valid)).count();
+    let broken: Vec<&ClaimRecord> = record.claims.iter().filter(is(VerdictWord::Invalid)).collect();
     let have_others_held = held > 0 && held + broken.len() == record.claims.len();
+
     match &broken[..] {
         _ if explanation.is_some_and(|explanation| explanation.has_lost_harm(record)) => {
             Some("Clients saw harm in the original run that the shrunk run does not show.")

@@ -18,9 +18,11 @@ pub(crate) struct Circumstances<'a> {
 }
 
 impl<'a> Circumstances<'a> {
+    /// Selects the faults to show: all of a reduced plan, else those during the witness, else the last ones before it.
     pub(crate) fn from_record(record: &'a RunRecord, witness: &Witness) -> Circumstances<'a> {
         let began = || record.applied_faults.iter().filter(|fault| fault.began.is_some());
-        // Those of a reduced plan belong to the failure even if they had ended.
+
+        // The faults of a reduced plan belong to the failure even if they had ended.
         if record.is_reduced() {
             let title = if record.is_minimal() {
                 "Faults that the failure or its harm needs under this timing"
@@ -29,6 +31,7 @@ impl<'a> Circumstances<'a> {
             };
             return Circumstances::new(title, began().collect(), "None: it also happens without any fault.");
         }
+
         let active = witness.faults(&record.applied_faults);
         if !active.is_empty() {
             let title = match witness.at.filter(|_| witness.proofs.is_empty()) {
@@ -37,12 +40,15 @@ impl<'a> Circumstances<'a> {
             };
             return Circumstances::new(title, active, "");
         }
+
         // A checked file doesn't record the effects of its faults.
-        let counts = |fault: &FaultRecord| fault.was_felt() || record.nodes.is_empty();
-        let mut earlier: Vec<&FaultRecord> =
-            began().filter(|fault| counts(fault) && fault.ended.is_some_and(|ended| ended < witness.from)).collect();
+        let is_relevant = |fault: &FaultRecord| fault.was_felt() || record.nodes.is_empty();
+        let mut earlier: Vec<&FaultRecord> = began()
+            .filter(|fault| is_relevant(fault) && fault.ended.is_some_and(|ended| ended < witness.from))
+            .collect();
         earlier.shared_sort_by_key(|fault| fault.ended);
         let earlier = earlier.split_off(earlier.len().saturating_sub(EARLIER));
+
         let none = match began().next() {
             Some(_) => "Until then, none had taken effect during an operation.",
             None => "None had begun.",

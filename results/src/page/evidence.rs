@@ -86,12 +86,15 @@ fn overlapping_pairs(history: &History) -> (u64, u64) {
         }
     }
     events.sort_unstable_by_key(|(position, ..)| *position);
+
+    // An invocation forms a pair with each operation that is still open.
     let mut open = 0_u64;
     let mut open_on: BTreeMap<Option<ValueId>, u64> = BTreeMap::new();
-    let (mut pairs, mut same_object) = (0, 0);
-    for (_, begins, key) in events {
+    let mut pairs = 0;
+    let mut same_object = 0;
+    for (_, is_invocation, key) in events {
         let on_key = open_on.entry(key).or_default();
-        if begins {
+        if is_invocation {
             pairs += open;
             same_object += *on_key;
             open += 1;

@@ -39,22 +39,30 @@ pub(crate) struct Headline {
 
 impl Headline {
     pub(crate) fn new(analysis: &Analysis<'_>) -> Headline {
-        let (record, failing, explanation) = (analysis.page.record, analysis.failing, analysis.explanation);
+        let record = analysis.page.record;
+        let failing = analysis.failing;
+        let explanation = analysis.explanation;
         let cause = explanation.map(|explanation| &explanation.cause);
+
         let (word, mut line) = verdict::line(record);
-        // Without a cause, the line is the only place for the name of the anomaly.
         let history = analysis.page.history;
+        // Without a cause, the line is the only place for the name of the anomaly.
+        // A name with a capital letter is a code, such as `G2-item`.
         let is_coded = |anomaly: &&AnomalyRecord| cause.is_none() && anomaly.name.starts_with(char::is_uppercase);
         line.extend(failing.filter(is_coded).map(|anomaly| format!(": {}", both_names(anomaly, history))));
+
         let names = ShortNames::new(&analysis.transactions);
         let sentence = names.apply(&sentences::sentence(record, failing));
         let is_shortened = cause
             .zip(failing)
             .is_some_and(|(cause, failing)| !cause.symptom.ends_with(&names.apply(&failing.sentence)));
+
         let harm = explanation.and_then(|explanation| explanation.harm(record));
         let is_harmful = explanation.is_some_and(|explanation| explanation.seen_harm(record).is_some());
-        let seen = seen_by_clients(record).iter().flat_map(|seen| &seen.operations).copied().take(LINKS).collect();
+        let seen_operations =
+            seen_by_clients(record).iter().flat_map(|seen| &seen.operations).copied().take(LINKS).collect();
         let rule = cause.and_then(|cause| cause.rule.as_deref()).map(|rule| visible(&capitalised(rule)));
+
         Headline {
             word,
             class: if record.example().is_some() { "example" } else { record.verdict.as_str() },
@@ -65,7 +73,7 @@ impl Headline {
                 .map(|bug| (visible(&bug.wrong), visible(&bug.source))),
             why: explanation.map(|explanation| explanation.why(record)).unwrap_or_default(),
             risk: if is_harmful { None } else { cause.and_then(|cause| cause.risk.as_deref()).map(visible) },
-            harm: harm.map(|harm| (harm, seen)),
+            harm: harm.map(|harm| (harm, seen_operations)),
             exact: is_shortened.then(|| sentence.clone()),
             sentence: if cause.is_some() { String::new() } else { sentence },
             blocked: analysis.blocked().map(|blocked| blocked.sentence()),

@@ -27,11 +27,13 @@ struct Life {
 pub(crate) fn lanes(history: &History) -> Vec<Lane> {
     let lives = lives(history);
     let clients = most_at_once(&lives).max(1);
+
     let mut lanes: Vec<Vec<&Life>> = Vec::new();
     for life in &lives {
         let free: Vec<usize> =
             (0..lanes.len()).filter(|&lane| lanes[lane].last().is_none_or(|last| last.ends < life.begins)).collect();
         let last = |lane: usize| lanes[lane].last();
+        // Prefers the lane of the same client, then any lane whose process ended with `info`.
         let chosen = free
             .iter()
             .copied()
@@ -43,6 +45,7 @@ pub(crate) fn lanes(history: &History) -> Vec<Lane> {
             None => lanes.push(vec![life]),
         }
     }
+
     let mut lanes: Vec<Lane> =
         lanes.into_iter().map(|lives| lives.into_iter().map(|life| life.process).collect()).collect();
     lanes.shared_sort_by_key(|processes: &Lane| processes.iter().min().copied());

@@ -29,16 +29,18 @@ impl Links {
             let path = path.as_ref().filter(|path| path.starts_with("../") && folder.join(path).is_file())?;
             Some(format!("<a href=\"{}\">{name}</a>", in_uri(path)))
         };
-        let all = [
+
+        let targets = [
             (&self.campaign, "Campaign"),
             (&self.comparison, "Comparison"),
             (&self.original, "Original run"),
             (&self.reduced, "Shrunk run"),
         ];
-        let anchors: Vec<String> = all.into_iter().filter_map(|(path, name)| anchor(path, name)).collect();
+        let anchors: Vec<String> = targets.into_iter().filter_map(|(path, name)| anchor(path, name)).collect();
         let advice = anchor(&self.reduced, "Open the shrunk run").map(|link| {
             format!("<p class=\"reduction\"><b>{link}</b>: the smallest plan that was found for this failure.</p>")
         });
+
         let slots = [("links", anchors.concat()), ("reduction", advice.unwrap_or_default())];
         let mut page = page.to_owned();
         slots.iter().for_each(|(slot, content)| fill_slot(&mut page, slot, content));

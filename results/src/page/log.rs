@@ -80,6 +80,7 @@ fn around(trace: &[TraceLine], witness: Option<&Witness>) -> (usize, Vec<LogRow>
     let Some(witness) = witness else {
         return (0, trace.iter().take(LINES).map(|line| LogRow::new(line, None)).collect());
     };
+
     let begins = trace.partition_point(|line| line.time < witness.from);
     let ends = trace.partition_point(|line| line.time <= witness.to).max(begins);
     // If the witness doesn't fit, show its end.
@@ -88,7 +89,9 @@ fn around(trace: &[TraceLine], witness: Option<&Witness>) -> (usize, Vec<LogRow>
         None => (ends + LINES / 10).saturating_sub(LINES),
     };
     let first = first.min(trace.len().saturating_sub(LINES));
+
     let letters: HashMap<u64, &str> = witness.proofs.iter().map(|proof| (proof.index, proof.letter.as_str())).collect();
+    // A line gets the letter of its operation. Without operations, `!` marks the time of the anomaly.
     let mark = |line: &TraceLine| match line.fields.get("operation").and_then(Json::as_u64) {
         Some(operation) => letters.get(&operation).map(|&letter| letter.to_owned()),
         None => (witness.proofs.is_empty() && witness.at == Some(line.time)).then(|| "!".to_owned()),

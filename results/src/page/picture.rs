@@ -76,8 +76,10 @@ pub(crate) fn of_witness(scene: &Scene<'_>, witness: &Witness, zones: &[ZoneReco
     }
 }
 
+/// Draws the operations or the moment of an anomaly, with the faults and roles of that time.
 fn witness_chart(scene: &Scene<'_>, witness: &Witness, zones: &[ZoneRecord], edges: &[EdgeRow], width: f64) -> String {
     let Scene { record, end, .. } = *scene;
+    // Without operations, the chart covers the transaction, or the events that led to the anomaly.
     let (begins, ends) = match (scene.transaction, scene.events.first(), witness.at) {
         _ if !witness.proofs.is_empty() => (witness.from, witness.to),
         (Some(transaction), ..) => transaction.span(witness.at),
@@ -88,9 +90,11 @@ fn witness_chart(scene: &Scene<'_>, witness: &Witness, zones: &[ZoneRecord], edg
         _ => (witness.from, witness.to),
     };
     let (begins, ends) = witness.included.map_or((begins, ends), |(first, last)| (begins.min(first), ends.max(last)));
+    // The margin on each side is 6 % of the span, which counts as at least 4 ms.
     let span = (ends - begins).max(4_000_000) as f64;
     let from = (begins as f64 - span * 0.06).max(0.0);
     let axis = Axis { right: width - 1.0, ..Axis::new(from, ends as f64 + span * 0.06) };
+
     let mut canvas = Canvas::begin(axis, scene, &Circumstances::from_record(record, witness).faults);
     canvas.cited(scene);
     canvas.zones(zones, &witness.long_values, end);
@@ -100,6 +104,7 @@ fn witness_chart(scene: &Scene<'_>, witness: &Witness, zones: &[ZoneRecord], edg
     if let Some(at) = witness.at.filter(|_| witness.proofs.is_empty()) {
         canvas.moment(at);
     }
+
     let title = match (proofs.is_empty(), edges.is_empty()) {
         (true, _) => "The cluster when the anomaly was found",
         (false, true) => "Operations that prove the anomaly",
@@ -117,6 +122,7 @@ pub(crate) fn of_run(scene: &Scene<'_>, history: &History) -> String {
     if record.has_open_load() {
         return of_load(scene, history);
     }
+
     let axis = Axis::new(0.0, end.max(1_000_000) as f64);
     let faults: Vec<&FaultRecord> = record.applied_faults.iter().filter(|fault| fault.began.is_some()).collect();
     let mut canvas = Canvas::begin(axis, scene, &faults);
@@ -128,6 +134,7 @@ pub(crate) fn of_run(scene: &Scene<'_>, history: &History) -> String {
             canvas.mark("phase", recovered, "recovered", "start");
         }
     }
+
     canvas.y += 16.0;
     if let Some(last) = last_answer(history).filter(|_| !record.recovered) {
         canvas.strips_end = canvas.y;
@@ -136,6 +143,7 @@ pub(crate) fn of_run(scene: &Scene<'_>, history: &History) -> String {
         canvas.mark("moment", last, &text, if has_room { "end" } else { "start" });
         canvas.y += 20.0;
     }
+
     canvas.density(history);
     let summary = format!("{} s: faults, roles of the nodes, and operations by outcome.", seconds(end));
     canvas.finish("The whole run", summary)
@@ -203,8 +211,10 @@ struct Canvas {
 }
 
 impl Canvas {
+    /// Starts a chart with its axis and the strips for faults, roles and the transaction.
     fn begin(axis: Axis, scene: &Scene<'_>, faults: &[&FaultRecord]) -> Canvas {
-        let (right, is_narrow) = (axis.right, axis.right < RIGHT);
+        let right = axis.right;
+        let is_narrow = axis.right < RIGHT;
         let picture = Picture {
             width: px(right + 1.0),
             left: px(LEFT),
@@ -217,6 +227,7 @@ impl Canvas {
             ..Picture::default()
         };
         let mut canvas = Canvas { axis, y: 2.0, strips_end: 0.0, picture };
+
         let is_shown = |fault: &&FaultRecord| {
             fault.began.is_some_and(|began| canvas.axis.shows(began, fault.ended.unwrap_or(scene.end)))
         };
@@ -227,6 +238,7 @@ impl Canvas {
         if let Some(transaction) = scene.transaction.filter(|_| scene.first) {
             canvas.transaction(transaction, scene);
         }
+
         canvas.strips_end = canvas.y;
         canvas.y += 6.0;
         canvas
@@ -370,12 +382,13 @@ impl Canvas {
             let slice = (time as f64 / self.axis.to * SLICES as f64) as usize;
             counts[slice.min(SLICES - 1)][operation.outcome() as usize] += 1;
         }
-        let most = counts.iter().map(|slice| slice.iter().sum::<u32>()).max().unwrap_or(0);
+
+        let tallest = counts.iter().map(|slice| slice.iter().sum::<u32>()).max().unwrap_or(0);
         let width = (self.axis.right - LEFT) / SLICES as f64;
         for (n, slice) in counts.iter().enumerate() {
             let mut bottom = self.y + DENSITY;
             for (count, class) in slice.iter().zip(["ok", "fail", "info"]).filter(|(count, _)| **count > 0) {
-                let height = f64::from(*count) / f64::from(most) * (DENSITY - 4.0);
+                let height = f64::from(*count) / f64::from(tallest) * (DENSITY - 4.0);
                 bottom -= height;
                 self.picture.density.push(Rect {
                     class,
@@ -387,6 +400,7 @@ impl Canvas {
                 });
             }
         }
+
         self.picture.density_label = Some(Label { y: px(self.y + DENSITY - 4.0), text: "operations".to_owned() });
         self.y += DENSITY + 2.0;
     }

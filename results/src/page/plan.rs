@@ -45,6 +45,7 @@ fn shown(plan: &Json) -> (String, Vec<String>) {
     let mut left_out = LeftOut { all: planned <= OPERATIONS, ..LeftOut::default() };
     let pruned = prune(plan, &mut left_out);
     let pretty = serde_json::to_string_pretty(&pruned).expect("a JSON value has only string keys");
+
     let mut notes = Vec::new();
     if left_out.operations > 0 {
         notes.push(format!("the {} planned operations of the clients", grouped(left_out.operations)));
@@ -52,6 +53,7 @@ fn shown(plan: &Json) -> (String, Vec<String>) {
     if left_out.items > 0 {
         notes.push(format!("{} of long lists", counted(left_out.items, "item")));
     }
+
     let total = pretty.chars().count();
     let mut text = crate::text::prefix(&pretty, CHARACTERS).to_owned();
     if total > CHARACTERS {

@@ -85,13 +85,17 @@ fn is_overload(record: &RunRecord, anomaly: &AnomalyRecord, witness: &Witness) -
     record.has_open_load() && (anomaly.breaks == RECOVERS.name || witness.proofs.is_empty())
 }
 
+/// Collects the chart, the operations and the faults that the page shows for an anomaly.
 fn prove(analysis: &Analysis<'_>, anomaly: &AnomalyRecord, witness: &Witness) -> AnomalyProof {
     let record = analysis.page.record;
     let moment = witness.at.filter(|_| witness.proofs.is_empty());
     let (picture, edges) = picture_of(analysis, anomaly, witness);
+
     let circumstances = Circumstances::from_record(record, witness);
+    // A record without nodes comes from a history file.
     let row = |fault| if record.nodes.is_empty() { FaultRow::recorded(fault) } else { FaultRow::from(fault) };
     let during = || circumstances.faults.iter().copied().map(row).collect();
+
     AnomalyProof {
         picture,
         edges,

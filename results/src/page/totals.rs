@@ -24,6 +24,7 @@ impl Totals {
         if record.workload != "bank" {
             return None;
         }
+
         // Each key is a bank of its own.
         let blamed = analysis.failing.and_then(|anomaly| anomaly.operations.first());
         let is_blamed = |operation: &Operation<'_>| Some(&operation.index()) == blamed;
@@ -31,10 +32,13 @@ impl Totals {
         let reads = done(history, "read").filter(|read| read.key_id() == key);
         let totals: Vec<(u64, i64)> =
             reads.filter_map(|read| Some((read.completed_at()?, sum(read.result())?))).collect();
-        let given = record.figures.get(EXPECTED_TOTAL).map(|total| total.cast_signed());
-        let given = given.or_else(|| sum(done(history, "open").find(|open| open.key_id() == key)?.argument()));
-        let expected = given.or_else(|| most_common(&totals)).filter(|_| !totals.is_empty())?;
-        let what = if given.is_some() { "the expected total" } else { "the most common total" };
+
+        // The expected total comes from the record, else from the opening of the bank, else from the most common read.
+        let stated = record.figures.get(EXPECTED_TOTAL).map(|total| total.cast_signed());
+        let stated = stated.or_else(|| sum(done(history, "open").find(|open| open.key_id() == key)?.argument()));
+        let expected = stated.or_else(|| most_common(&totals)).filter(|_| !totals.is_empty())?;
+        let what = if stated.is_some() { "the expected total" } else { "the most common total" };
+
         let reads = counted(totals.len() as u64, "read");
         let sentence = match totals.iter().filter(|(_, total)| *total != expected).count() {
             0 => format!("In {reads}, the accounts always held {what}, {expected}."),

@@ -38,9 +38,11 @@ impl Turning {
             failed: fork.failed,
         };
         let rows = moments.iter().map(row).collect();
+
         let Some((before, after)) = turning.between() else {
             return Turning { sentence: without_turn(turning), stretch: None, rows, between: Vec::new() };
         };
+
         let sentence = format!(
             "At {} s, the outcome was still open: of {} with different timing of messages, clients and faults from then on, {} failed in the same way. With different timing from {} s on, {} did.",
             seconds(before.at),
@@ -49,6 +51,7 @@ impl Turning {
             seconds(after.at),
             after.failed,
         );
+
         let mut between = log::between(trace, before.at, after.at, BETWEEN);
         log::name_transactions(&mut between, transactions);
         Turning { sentence, stretch: Some(format!("{}..{}", seconds(before.at), seconds(after.at))), rows, between }

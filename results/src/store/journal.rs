@@ -176,15 +176,17 @@ impl fmt::Display for Seeds {
                 _ => ranges.push((seed, seed + 1)),
             }
         }
+
+        const SHOWN: usize = 20;
         let named = ranges.iter().map(|(from, to)| match to - from {
             1 => from.to_string(),
             _ => format!("{from}..{to}"),
         });
-        const SHOWN: usize = 20;
         let mut names: Vec<String> = named.take(SHOWN).collect();
         if ranges.len() > SHOWN {
             names.push("…".to_owned());
         }
+
         let are = if self.0.len() == 1 { "seed is" } else { "seeds are" };
         write!(f, "{} {are} missing: {}", self.0.len(), names.join(", "))
     }
@@ -214,13 +216,15 @@ impl Journal {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(source) => return Err(JournalError::Io { path, source }),
         };
-        let end = bytes.iter().rposition(|byte| *byte == b'\n').unwrap_or(0);
-        let mut lines = bytes[..end].split(|byte| *byte == b'\n').zip(1..);
+
+        let complete_end = bytes.iter().rposition(|byte| *byte == b'\n').unwrap_or(0);
+        let mut lines = bytes[..complete_end].split(|byte| *byte == b'\n').zip(1..);
         let malformed = |line, error: serde_json::Error| JournalError::Malformed {
             path: path.clone(),
             line,
             problem: error.to_string(),
         };
+
         let Some((first, _)) = lines.next().filter(|(first, _)| !first.is_empty()) else { return Ok(None) };
         let campaign = CampaignRecord::parse(first).map_err(|error| malformed(1, error))?;
         let run = |(text, line)| serde_json::from_slice(text).map_err(|error| malformed(line, error));
@@ -306,7 +310,9 @@ impl Journal {
 /// Describes the difference between two campaigns, if there is one.
 fn difference(one: &CampaignRecord, other: &CampaignRecord) -> Option<String> {
     let seeds = |campaign: &CampaignRecord| format!("{}..{}", campaign.seeds[0], campaign.seeds[1]);
-    let subjects = |campaign: &CampaignRecord| campaign.subjects.iter().map(|of| of.runs.clone()).collect::<Vec<_>>();
+    let subjects =
+        |campaign: &CampaignRecord| campaign.subjects.iter().map(|subject| subject.runs.clone()).collect::<Vec<_>>();
+
     if one.version != other.version {
         return Some(format!("version {} and version {}", one.version, other.version));
     }
@@ -323,7 +329,12 @@ fn difference(one: &CampaignRecord, other: &CampaignRecord) -> Option<String> {
     if one.seeds != other.seeds {
         return Some(format!("seeds {} and seeds {}", seeds(one), seeds(other)));
     }
-    let (mine, theirs) = (subjects(one), subjects(other));
-    let odd = mine.iter().find(|of| !theirs.contains(of)).or_else(|| theirs.iter().find(|of| !mine.contains(of)));
-    odd.map(|of| format!("only one has {}", of.replace("{seed}", "SEED")))
+
+    let mine = subjects(one);
+    let theirs = subjects(other);
+    let unshared = mine
+        .iter()
+        .find(|subject| !theirs.contains(subject))
+        .or_else(|| theirs.iter().find(|subject| !mine.contains(subject)));
+    unshared.map(|subject| format!("only one has {}", subject.replace("{seed}", "SEED")))
 }

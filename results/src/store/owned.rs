@@ -193,13 +193,15 @@ pub fn write_named(path: &Path, content: &[u8]) -> Result<(), WriteError> {
     let folder = path.parent().filter(|folder| *folder != Path::new("")).unwrap_or(Path::new("."));
     let name = path.file_name().and_then(|name| name.to_str());
     let append = || File::options().append(true).open(path)?.write_all(content);
-    let found = fs::metadata(path).ok();
+
+    let metadata = fs::metadata(path).ok();
     // `/dev/stdout` and `/dev/fd/1` may lead to a regular file.
     let is_descriptor = ["/dev", "/dev/fd", "/proc/self/fd"].map(Path::new).contains(&folder);
-    if found.as_ref().is_some_and(|found| !found.is_file()) || is_descriptor {
+    if metadata.as_ref().is_some_and(|metadata| !metadata.is_file()) || is_descriptor {
         return append().map_err(WriteError::at(path));
     }
-    let is_empty = found.is_some_and(|found| found.len() == 0);
+
+    let is_empty = metadata.is_some_and(|metadata| metadata.len() == 0);
     match (name, Folder::lock(folder)) {
         (Some(name), Ok(mut folder)) if is_empty => {
             folder.list.set(name, [xxh3_64(content)]).and_then(|()| append()).map_err(WriteError::at(path))

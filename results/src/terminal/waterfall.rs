@@ -30,6 +30,7 @@ pub fn waterfall(operation: Operation<'_>, spans: &[SpanLine], plan_hash: &str) 
     let began = operation.invoked_at().unwrap_or_default();
     let last = spans.iter().filter_map(|span| span.ended).max().unwrap_or(began);
     let ended = operation.completed_at().unwrap_or(last);
+
     let mut children: HashMap<&str, Vec<&SpanLine>> = HashMap::new();
     for span in spans.iter().filter(|span| span.began <= ended) {
         children.entry(span.parent.as_deref().unwrap_or_default()).or_default().push(span);
@@ -38,14 +39,19 @@ pub fn waterfall(operation: Operation<'_>, spans: &[SpanLine], plan_hash: &str) 
     waterfall.row((began, ended), "clients", operation.function());
     waterfall.add(&root.span.to_string(), 1);
     let Waterfall { mut rows, .. } = waterfall;
-    let (cut, later) = (rows.len().saturating_sub(MAX_ROWS), (spans.len() + 1).saturating_sub(rows.len()));
+
+    // One of the rows is the operation itself, which is not among the spans.
+    let cut = rows.len().saturating_sub(MAX_ROWS);
+    let later = (spans.len() + 1).saturating_sub(rows.len());
     rows.truncate(MAX_ROWS);
     for (count, place) in [(cut, "before"), (later, "after")] {
         if count > 0 {
             rows.push(format!("{} more {place} the answer", counted(count as u64, "span")));
         }
     }
-    let (words, outcome) = (clipped(&operation_words(operation), 50), outcome_word(operation.outcome()));
+
+    let words = clipped(&operation_words(operation), 50);
+    let outcome = outcome_word(operation.outcome());
     format!("{} s  {words}  {outcome}\n\n   at   for  {:NODE$} span\n{}", seconds(began), "node", rows.join("\n"))
 }
 

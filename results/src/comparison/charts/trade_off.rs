@@ -81,14 +81,19 @@ impl<'a> TradeOff<'a> {
     pub(crate) fn new(study: &Study, modes: &[&'a MeasuredMode]) -> Option<TradeOff<'a>> {
         let figures: Vec<(&MeasuredMode, Figure, Figure)> =
             modes.iter().filter_map(|mode| Some((*mode, mode.latency()?, mode.availability()?))).collect();
-        figures.get(1)?;
+        if figures.len() < 2 {
+            return None;
+        }
+
         let bottom = (figures.len() as f64 * 20.0 + 60.0).max(300.0);
         let times = figures.iter().flat_map(|(_, time, _)| [time.least, time.most]);
         let mut across = Axis::for_times(times, [LEFT + 14.0, WIDTH - 30.0]);
         // A logarithmic axis has few ticks within one decade.
         across.is_logarithmic = across.values[1] > 10.0 * across.values[0];
+        // Availability starts at a multiple of 10 %, and at most at 90 %.
         let least = figures.iter().map(|(.., share)| share.least).fold(0.9, f64::min);
         let up = Axis::linear([(least * 10.0).floor() * 10.0, 100.0], [bottom - LINE, TOP + LINE]);
+
         let point = |&(mode, time, share): &(&'a MeasuredMode, Figure, Figure)| {
             let [x, left, right] = [time.mean, time.least, time.most].map(|time| across.at(time));
             let [y, low, high] = [share.mean, share.least, share.most].map(|share| up.at(100.0 * share));
@@ -103,7 +108,9 @@ impl<'a> TradeOff<'a> {
                 label: Area::default(),
             }
         };
+
         let mut points: Vec<Point> = figures.iter().map(point).collect();
+        // A label avoids all points, and the labels placed before it.
         let mut taken: Vec<Area> =
             points.iter().map(|point| Area { left: point.x - 4.0, right: point.x + 4.0, y: point.y }).collect();
         for point in &mut points {

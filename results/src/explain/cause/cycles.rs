@@ -10,14 +10,18 @@ const CYCLE: usize = 4;
 pub(crate) fn sentence(anomaly: &AnomalyRecord) -> Option<String> {
     let edges = &anomaly.explanation.edges;
     let is_cycle = cycle::path(anomaly).is_some() && edges.len() > 1;
-    if let Some(lost) = lost_append(anomaly).filter(|_| is_cycle) {
+    if !is_cycle {
+        return None;
+    }
+    if let Some(lost) = lost_append(anomaly) {
         return Some(lost);
     }
+
     // A cycle begins with an operation that missed a change, if there is one.
-    let first = edges.iter().position(|edge| edge.kind == "rw").filter(|_| is_cycle);
-    let first = first.or_else(|| is_cycle.then_some(0))?;
+    let first = edges.iter().position(|edge| edge.kind == "rw").unwrap_or(0);
     let edges: Vec<&EdgeRecord> = edges[first..].iter().chain(&edges[..first]).collect();
     let (missed, others) = edges.split_first()?;
+
     let [a, b] = [missed.from, missed.to].map(|index| format!("#{index}"));
     if let [other] = others {
         return Some(match (&*missed.kind, &*other.kind) {
@@ -35,6 +39,7 @@ pub(crate) fn sentence(anomaly: &AnomalyRecord) -> Option<String> {
             _ => format!("{}, but {}", relation(missed), relation(other)),
         });
     }
+
     if others.len() >= CYCLE {
         let count = edges.len();
         return Some(format!("no order of {count} transactions is legal: for example, {}", relation(missed)));

@@ -163,6 +163,7 @@ fn wrapped(start: &str, text: &str, width: usize, most: usize) -> Vec<String> {
     lines
 }
 
+/// The words of a row, its result and its remark. The words are shortened to fit `width` columns.
 fn label(row: &Row, width: usize) -> String {
     let is_operation = matches!(row.kind, Kind::Invocation | Kind::Completion);
     let letter = if row.letter.is_empty() { String::new() } else { format!("[{}]", row.letter) };
@@ -173,11 +174,14 @@ fn label(row: &Row, width: usize) -> String {
         _ => [&letter, &row.title, &row.text],
     };
     let words = parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ");
+
     let mut remark = row.remark_within(&words, &row.result(width / 3), width.saturating_sub("  ()".len()));
-    let line = row.decided_at(1);
-    if !line.is_empty() && columns(&words) + columns(&remark) + columns(&line) + 5 <= width {
-        remark = if remark.is_empty() { line } else { format!("{remark}, {line}") };
+    let source_line = row.decided_at(1);
+    // The source line is added only if it fits, with 5 columns for ` (`, `, ` and `)`.
+    if !source_line.is_empty() && columns(&words) + columns(&remark) + columns(&source_line) + 5 <= width {
+        remark = if remark.is_empty() { source_line } else { format!("{remark}, {source_line}") };
     }
+
     let ending = [row.result(width / 3), if remark.is_empty() { remark } else { format!("({remark})") }];
     let ending: String = ending.iter().filter(|part| !part.is_empty()).flat_map(|part| [" ", part]).collect();
     fitted(&words, width.saturating_sub(columns(&ending))) + &ending

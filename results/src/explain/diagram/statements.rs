@@ -38,17 +38,21 @@ struct Transaction {
 pub(crate) fn collect(scene: &Scene<'_>) -> (Vec<Cell>, usize) {
     let mut transactions = transactions(scene);
     let total: usize = transactions.iter().map(|transaction| transaction.cells.len()).sum();
-    let began = scene.proofs.iter().map(|proof| proof.from).min().unwrap_or(0);
-    transactions.retain(|transaction| transaction.cells.iter().any(|cell| cell.at >= began));
+    let proofs_began = scene.proofs.iter().map(|proof| proof.from).min().unwrap_or(0);
+    transactions.retain(|transaction| transaction.cells.iter().any(|cell| cell.at >= proofs_began));
+
     let priority = |Transaction { cells, is_of_proof }: &Transaction| {
-        let (began, ended) = (cells[0].at, cells[cells.len() - 1].at);
+        let began = cells[0].at;
+        let ended = cells[cells.len() - 1].at;
         // The driver of a pooled connection hides for which operation a statement is sent.
         let overlaps = scene.proofs.iter().any(|proof| proof.from <= ended && proof.to.is_none_or(|to| began <= to));
         (*is_of_proof, overlaps, ended)
     };
+    // The most relevant transactions come last, and only the last cells are kept.
     transactions.shared_sort_by_key(priority);
     let mut cells: Vec<Cell> = transactions.into_iter().flat_map(|transaction| transaction.cells).collect();
     cells.drain(..cells.len().saturating_sub(MAX_CELLS));
+
     // A statement that has waited continues after the one that released the lock.
     cells.shared_sort_by_key(|cell| (cell.at, cell.statement.is_empty()));
     let left_out = total - cells.len();
@@ -82,14 +86,16 @@ fn transactions(scene: &Scene<'_>) -> Vec<Transaction> {
 /// One cell for a statement that is answered at once. Otherwise, the result gets a cell of its own.
 fn cells(scene: &Scene<'_>, request: Option<&Message>, answers: &[&Message]) -> Vec<Cell> {
     let response = answers.iter().find(|answer| answer.session.is_some_and(|step| step.answers().is_some()));
-    let result = |answer: &Message| Cell {
+    let result_cell = |answer: &Message| Cell {
         at: answer.sent,
         connection: connection(answer, &answer.to, &answer.from),
         statement: String::new(),
         result: answer.label.to_string(),
         remark: if answer.arrived.is_none() { "the answer is lost".to_owned() } else { String::new() },
     };
-    let mut cells: Vec<Cell> = answers.iter().map(|answer| result(answer)).collect();
+    let mut cells: Vec<Cell> = answers.iter().map(|answer| result_cell(answer)).collect();
+
+    // A request that never arrived gets no cell.
     let Some((request, at)) = request.and_then(|request| Some((request, request.arrived?))) else { return cells };
     let statement = request.label.to_string();
     match cells.last_mut().filter(|last| response.is_some() && last.at == at) {

@@ -30,6 +30,8 @@ pub(crate) fn between(places: &[Place], edges: &[EdgeRow]) -> Vec<Arrow> {
     let ends: Vec<(usize, usize)> = joined.iter().map(|(from, to, _)| (*from, *to)).collect();
     let mut channels = Channels::default();
     let routes: Vec<Route> = (0..joined.len()).map(|n| Route::new(n, places, &ends, &mut channels)).collect();
+
+    // A plate is the background of a label. Each label avoids the plates before it.
     let mut plates: Vec<Area> = Vec::new();
     let mut arrows = Vec::with_capacity(joined.len());
     for (n, (from, to, edge)) in joined.iter().enumerate() {
@@ -37,8 +39,10 @@ pub(crate) fn between(places: &[Place], edges: &[EdgeRow]) -> Vec<Arrow> {
         let width = 8.0 + SMALL_CHARACTER * label.chars().count() as f64;
         let (x, y) = routes[n].quietest(width, n, places, &plates, &routes);
         plates.push(Area::around((x, y), width));
+
         let route = &routes[n];
-        let (start, [one, two, three]) = (route.start(), route.tip());
+        let start = route.start();
+        let [one, two, three] = route.tip();
         arrows.push(Arrow {
             class: edge.class,
             mark: edge.mark.clone(),
@@ -89,41 +93,49 @@ struct Route {
 impl Route {
     /// Returns the path of the nth edge. Arrows at the same operation are kept a few pixels apart.
     fn new(n: usize, places: &[Place], ends: &[(usize, usize)], channels: &mut Channels) -> Route {
-        let (from, to) = (&places[ends[n].0], &places[ends[n].1]);
+        let from = &places[ends[n].0];
+        let to = &places[ends[n].1];
         let leaving: Vec<usize> = (0..ends.len()).filter(|&m| ends[m].0 == ends[n].0).collect();
         let reaching: Vec<usize> = (0..ends.len()).filter(|&m| ends[m].1 == ends[n].1).collect();
         let goal = (to.left - 1.0, to.middle + apart(n, &reaching));
         let side = if goal.1 < from.middle - 1.0 { -1.0 } else { 1.0 };
         let bend = 26.0 + 6.0 * (n % 3) as f64;
         let middle_of_gap = from.middle + side * GAP;
+
         if from.open {
             // The operation has no known end, so the arrow leaves beside its text, vertically.
-            let words = from.covers[0].right.max(from.covers[2].right);
-            let x = (words + 14.0 + 10.0 * (n % 3) as f64).clamp(from.left + 4.0, RIGHT - 10.0);
+            // `covers` holds the areas of the text, the bar and the answer.
+            let text_right = from.covers[0].right.max(from.covers[2].right);
+            let x = (text_right + 14.0 + 10.0 * (n % 3) as f64).clamp(from.left + 4.0, RIGHT - 10.0);
             let start = (x, from.middle + side * (BAR / 2.0 + 2.0));
             if goal.0 - x > NEAR {
                 let down = (x, (start.1 + goal.1) / 2.0);
                 return Route { curves: vec![[start, down, (goal.0 - bend, goal.1), goal]] };
             }
+
             let gap = channels.take(middle_of_gap);
             let corner = (x - 14.0, gap);
             let mut curves = vec![[start, (x, gap), (x, gap), corner]];
             curves.extend(back(corner, goal, bend));
             return Route { curves };
         }
+
         let start = (from.right + 2.0, from.middle + apart(n, &leaving));
         let room = goal.0 - start.0;
         let same_row = (from.middle - to.middle).abs() < 1.0;
-        let blocked = same_row
+        let is_blocked = same_row
             && places.iter().any(|place| {
                 (place.middle - from.middle).abs() < 1.0 && place.left > from.left && place.right < to.left
             });
+
         let mut curves = Vec::new();
         if room < 0.0 - NEAR / 2.0 || (same_row && room < 6.0) {
+            // The goal is behind the start or too close, so the arrow runs back through the gap between two rows.
             let gap = channels.take(middle_of_gap);
             curves.push([start, (start.0 + bend, start.1), (start.0 + bend, gap), (start.0, gap)]);
             curves.extend(back((start.0, gap), goal, bend));
-        } else if blocked {
+        } else if is_blocked {
+            // The arrow dips below the operations between its ends.
             let depth = GAP * 4.0 / 3.0;
             curves.push([start, (start.0 + bend, start.1 + depth), (goal.0 - bend, goal.1 + depth), goal]);
         } else {
@@ -177,9 +189,11 @@ impl Route {
     /// Returns the position on the path where a label covers least. Ties go to the position nearest to the middle.
     fn quietest(&self, width: f64, own: usize, places: &[Place], plates: &[Area], routes: &[Route]) -> Point {
         let points = self.points();
-        let (start, goal) = (self.start(), self.goal());
+        let start = self.start();
+        let goal = self.goal();
         let others: Vec<Point> =
             routes.iter().enumerate().filter(|(n, _)| *n != own).flat_map(|(_, route)| route.points()).collect();
+
         let cost = |point: &Point| {
             let area = Area::around(*point, width);
             let covered: f64 = places.iter().flat_map(|place| &place.covers).map(|cover| cover.shared(&area)).sum();
@@ -187,13 +201,14 @@ impl Route {
             let crossed = others.iter().filter(|other| area.holds(**other)).count() as f64;
             let outside = (LEFT - area.left).max(0.0) + (area.right - RIGHT).max(0.0);
             let ends = [start, goal].iter().filter(|end| area.holds(**end)).count() as f64;
-            let off = (point.0 - (start.0 + goal.0) / 2.0).hypot(point.1 - (start.1 + goal.1) / 2.0);
-            2.0 * covered + 8.0 * plates + 12.0 * crossed + 40.0 * outside + 200.0 * ends + 0.1 * off
+            let off_centre = (point.0 - (start.0 + goal.0) / 2.0).hypot(point.1 - (start.1 + goal.1) / 2.0);
+            2.0 * covered + 8.0 * plates + 12.0 * crossed + 40.0 * outside + 200.0 * ends + 0.1 * off_centre
         };
+
         // On a short arrow, the label goes beside the line instead of covering all of it.
         let beside = points.iter().flat_map(|&(x, y)| [(x, y - 13.0), (x, y + 13.0)]);
-        let on = points.iter().map(|point| (*point, cost(point)));
-        let all = on.chain(beside.map(|point| (point, cost(&point) + 30.0)));
+        let on_line = points.iter().map(|point| (*point, cost(point)));
+        let all = on_line.chain(beside.map(|point| (point, cost(&point) + 30.0)));
         all.min_by(|(_, one), (_, other)| one.total_cmp(other)).map_or(start, |(point, _)| point)
     }
 }

@@ -42,14 +42,16 @@ impl Axis {
     /// Returns ticks at round times, at least 90 pixels apart.
     pub(crate) fn ticks(&self) -> Vec<Tick> {
         let span = self.to - self.from;
-        let most = ((self.right - LEFT) / 90.0).floor();
+        let max_ticks = ((self.right - LEFT) / 90.0).floor();
+        // The steps are 1, 2, 5, 10, 20, … ms.
         let mut step = 1_000_000.0;
         for factor in [2.0, 2.5, 2.0].into_iter().cycle().take(60) {
-            if span / step <= most {
+            if span / step <= max_ticks {
                 break;
             }
             step *= factor;
         }
+
         let first = (self.from / step).ceil() as u64;
         let last = (self.to / step).floor() as u64;
         (first..=last)

@@ -82,9 +82,11 @@ impl Canvas {
         if with_arrows {
             self.y += 8.0;
         }
+
         for client in clients(proofs) {
             let mut own: Vec<&Proof> = proofs.iter().filter(|proof| proof.client_label == client).collect();
             own.shared_sort_by_key(|proof| proof.from);
+
             // The right edge of the last operation in each row.
             let mut rows: Vec<f64> = Vec::new();
             for proof in own {
@@ -96,6 +98,7 @@ impl Canvas {
                 places.push(place(proof, &text, (x, width), top));
                 self.picture.bars.push(bar(proof, text, (x, width), top));
             }
+
             self.picture.lanes.push(Label { y: px(self.y + 29.0), text: client.to_owned() });
             self.y += height * rows.len() as f64 + 2.0;
         }

@@ -26,8 +26,8 @@ type Values = Vec<Option<f64>>;
 impl Canvas {
     /// Plots the median and the 99th percentile of the latency over time.
     pub(super) fn latency(&mut self, history: &History) {
-        let ended = history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
-        let times = ended.filter_map(|operation| {
+        let succeeded = history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
+        let times = succeeded.filter_map(|operation| {
             let from = operation.invoked_at()?;
             Some((from, operation.completed_at()?.saturating_sub(from).max(1)))
         });
@@ -38,8 +38,12 @@ impl Canvas {
         ) else {
             return;
         };
-        let (low, high) = ((least as f64).log10().floor(), (most as f64).log10().ceil());
-        let (top, decades) = (self.y + 6.0, (high - low).max(1.0));
+
+        // The axis is logarithmic, and covers whole decades.
+        let low = (least as f64).log10().floor();
+        let high = (most as f64).log10().ceil();
+        let top = self.y + 6.0;
+        let decades = (high - low).max(1.0);
         let y = |latency: f64| top + (1.0 - (latency.log10() - low) / decades) * LATENCY;
         for decade in 0..=decades as i32 {
             let latency = 10_f64.powf(low + f64::from(decade));
@@ -49,6 +53,7 @@ impl Canvas {
         // Between two decades, whose labels stand in the same column.
         let middle = ((decades - 1.0) / 2.0).floor() + 0.5;
         self.picture.lanes.push(Label { y: px(top + middle / decades * LATENCY + 4.0), text: "latency".to_owned() });
+
         for (class, share) in [("median", 0.5), ("slow", 0.99)] {
             let heights = slices.iter().map(|slice| rounded_quantile(slice, share).map(|latency| y(latency as f64)));
             self.picture.curves.push(Curve { class, path: path(heights) });

@@ -12,12 +12,15 @@ pub(crate) fn fitting(words: &str, room: usize) -> String {
     if length(words) <= room {
         return visible(words);
     }
+
     let before_comma = words.split(',').next().unwrap_or(words);
     if length(before_comma) <= room {
         return visible(before_comma);
     }
+
     let mut text = String::new();
     for word in words.split(' ').take_while(|_| room >= FEWEST) {
+        // The word needs room for a space and the ellipsis.
         if length(&text) + length(word) + 2 > room {
             break;
         }

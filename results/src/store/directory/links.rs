@@ -77,24 +77,28 @@ pub(crate) fn read(folder: &Path) -> Option<Links> {
     read_json(&folder.join(LINKS)).ok()
 }
 
+/// Changes the stored links of a directory, and fills them into its page.
 fn update(folder: &Path, change: impl FnOnce(&mut Links)) -> Result<(), WriteError> {
     // Without the list of its own files, Shakedown treats the directory as the user's.
     if !folder.join(LIST).exists() {
         return Ok(());
     }
+
     // Without this lock, another test would take the temporary files for the user's, and write to `NAME.2`.
     let root = folder.join("..");
-    let _root = root.join(LIST).exists().then(|| Folder::lock(&root)).transpose()?;
+    let _root_lock = root.join(LIST).exists().then(|| Folder::lock(&root)).transpose()?;
     let mut locked = Folder::lock(folder)?;
     if !locked.origin(LINKS).is_replaceable() {
         return Ok(());
     }
-    let known = read(folder);
-    let mut links = known.clone().unwrap_or_default();
+
+    let stored = read(folder);
+    let mut links = stored.clone().unwrap_or_default();
     change(&mut links);
-    if known.as_ref() != Some(&links) {
+    if stored.as_ref() != Some(&links) {
         locked.write(LINKS, json_text(&links).as_bytes())?;
     }
+
     if locked.origin(REPORT) == Origin::Own {
         let path = folder.join(REPORT);
         let page = std::fs::read_to_string(&path).map_err(WriteError::at(&path))?;

@@ -28,6 +28,7 @@ pub(super) fn keep_runs(folder: &Path, journal: &Path, earlier: &Path) -> Result
     let Ok(journal) = File::open(journal) else { return Ok(()) };
     let before = fs::read_to_string(earlier).unwrap_or_default();
     let mut newest: VecDeque<String> = before.split_inclusive('\n').map(str::to_owned).collect();
+
     let mut journal = BufReader::new(journal);
     let mut line = String::new();
     let mut is_first = true;
@@ -42,6 +43,7 @@ pub(super) fn keep_runs(folder: &Path, journal: &Path, earlier: &Path) -> Result
             newest.pop_front();
         }
     }
+
     if newest.is_empty() { Ok(()) } else { write_file(folder, EARLIER, &String::from_iter(newest)).map(|_| ()) }
 }
 

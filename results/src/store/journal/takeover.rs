@@ -42,7 +42,10 @@ impl Lock {
         let mut locked = Folder::lock(&self.folder)?;
         let unproven = self.unproven(&locked, continues)?;
         let mut takeover = Takeover::default();
-        let (mut earlier, mut journal) = (self.folder.join(EARLIER), self.folder.join(JOURNAL));
+
+        // `keep_runs` reads these two files last, so their paths follow every rename.
+        let mut earlier = self.folder.join(EARLIER);
+        let mut journal = self.folder.join(JOURNAL);
         for name in unproven {
             let moved = locked.set_aside(name, OLD)?;
             if name == EARLIER {
@@ -50,11 +53,13 @@ impl Lock {
             }
             takeover.unproven.push(moved);
         }
+
         if let Ok(summary) = fs::read(self.folder.join(SUMMARY)) {
             locked.write(EARLIER_SUMMARY, &summary)?;
         }
         [JUNIT, SUMMARY, INDEX].into_iter().try_for_each(|name| locked.remove(name))?;
         drop(locked);
+
         if !continues {
             takeover.interrupted = set_aside(&self.folder)?;
         }
@@ -63,6 +68,7 @@ impl Lock {
             journal.clone_from(moved);
         }
         takeover.unproven.extend(old);
+
         if !continues {
             keep_runs(&self.folder, &journal, &earlier)?;
         }
