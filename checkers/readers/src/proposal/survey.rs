@@ -55,7 +55,10 @@ pub(crate) enum Counter {
 
 /// A set of keys that may also seem to contain others.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Objects(Box<[u64; 64]>);
+pub(crate) struct Objects {
+    bits: Box<[u64; 64]>,
+    has_all: bool,
+}
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Survey {
@@ -128,15 +131,13 @@ impl Objects {
     #[inline]
     fn insert(&mut self, object: Option<u64>) {
         match object.map(Objects::bit) {
-            Some((word, bit)) => self.0[word] |= bit,
-            // Two full words are taken as a sign that the set is full.
-            None if self.0[0] & self.0[63] == u64::MAX => {}
-            None => self.0.fill(u64::MAX),
+            Some((word, bit)) => self.bits[word] |= bit,
+            None => self.has_all = true,
         }
     }
 
     pub(crate) fn may_contain(&self, object: Option<u64>) -> bool {
-        object.map(Objects::bit).is_none_or(|(word, bit)| self.0[word] & bit != 0)
+        self.has_all || object.map(Objects::bit).is_none_or(|(word, bit)| self.bits[word] & bit != 0)
     }
 }
 
@@ -264,7 +265,7 @@ impl Survey {
                 has_repeats: false,
                 may_be_outcome: false,
                 inner: Vec::new(),
-                objects: Objects(Box::new([0; 64])),
+                objects: Objects { bits: Box::new([0; 64]), has_all: false },
             });
         }
 
@@ -305,7 +306,8 @@ impl UnusedField {
             self.insert(content, *is_invocation);
         }
 
-        self.objects.0.iter_mut().zip(*next.objects.0).for_each(|(word, more)| *word |= more);
+        self.objects.bits.iter_mut().zip(*next.objects.bits).for_each(|(word, more)| *word |= more);
+        self.objects.has_all |= next.objects.has_all;
         if self.inner.is_empty() {
             self.inner = next.inner;
         }
