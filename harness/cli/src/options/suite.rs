@@ -23,8 +23,9 @@ use crate::output::CliError;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Suite {
-    /// The seeds, in the format of `--seeds`.
+    /// The seeds, as a string in the format of `--seeds`.
     seeds: Option<String>,
+    /// A table `[[run]]` for each entry.
     run: Vec<Spanned<Row>>,
 }
 
@@ -32,20 +33,34 @@ struct Suite {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 struct Row {
+    /// A system, or a system file. That is looked for in the working directory, and then from the suite upwards.
     system: Option<String>,
+    /// As the flag of `shakedown run`.
     mode: Option<String>,
+    /// As the flag of `shakedown run`.
     workload: Option<String>,
+    /// As the flag of `shakedown run`.
     faults: Option<String>,
+    /// As the flag of `shakedown run`.
     nodes: Option<u32>,
+    /// As the flag of `shakedown run`.
     regions: Option<String>,
+    /// As the flag of `shakedown run`.
     rtt: Option<String>,
+    /// As the flag of `shakedown run`.
     network: Option<String>,
+    /// As the flag of `shakedown run`.
     clients: Option<u32>,
+    /// As the flag of `shakedown run`.
     operations: Option<u32>,
+    /// As the flag of `shakedown run`.
     time: Option<String>,
+    /// As the flag of `shakedown run`.
     rollout: Option<String>,
+    /// As the flag of `shakedown run`.
     #[serde(default)]
     heal_all: bool,
+    /// As the flag of `shakedown run`.
     defect: Option<String>,
 }
 

@@ -1,5 +1,5 @@
 //! A system file: how to start the nodes of a real system and its client, and what its modes claim.
-//! `docs/reference/programs.md` describes each key.
+//! The doc comments of the keys, here and in the submodules, are the tables of `docs/reference/programs.md`.
 
 pub(crate) mod compose;
 mod faults;
@@ -55,28 +55,48 @@ const DETECT: &str = "detect_ms";
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Definition {
-    /// The name in plans and reports.
+    /// The system's name (that of the file).
     pub name: String,
+    /// Its description.
     pub(crate) summary: String,
+    /// The command to print if a program is missing.
     pub(crate) install: Option<String>,
+    /// The number of nodes (3).
     pub(crate) nodes: Option<usize>,
+    /// The limits of `--nodes` (1 and 50).
     pub(crate) least_nodes: usize,
+    /// The limits of `--nodes` (1 and 50).
     pub(crate) most_nodes: usize,
+    /// The client's [workloads](#the-client). `run` uses the first, and others only for guarantees that it can't judge.
     pub(crate) workloads: Vec<String>,
+    /// The kinds of faults. The first is drawn half of the time.
     pub(crate) faults: Option<Vec<String>>,
+    /// A fault's usual duration (2000 in real time; the simulation draws it). Without a `leader` command, make it
+    /// longer than a failover.
     pub(crate) fault_ms: Option<u64>,
+    /// The longest wait for a new leader (30000; with several roles 0, which means no failover).
     pub(crate) failover_ms: Option<u64>,
+    /// The limit of a node's start, and a [time of the ending](campaigns.md#final-reads-and-liveness-checks).
     pub(crate) ready_ms: u64,
+    /// A [time of the ending](campaigns.md#final-reads-and-liveness-checks).
     pub(crate) quiet_ms: u64,
+    /// A [time of the ending](campaigns.md#final-reads-and-liveness-checks).
     pub(crate) converge_ms: Option<u64>,
+    /// Whether faults overlap (some in simulated time, none in real time).
     overlap: Option<bool>,
+    /// The same as `--keep-data`.
     pub(crate) keep_data: bool,
+    /// The same as `--simulate`.
     simulate: bool,
-    /// Whether the sync of a simulated file also makes its name durable. By default, it does.
+    /// A setting of [the simulated disk](machines.md#disks).
+    ///
+    /// Whether the sync of a file also makes its name durable. By default, it does.
     pub(crate) sync_keeps_name: Option<bool>,
-    /// Whether a simulated power loss may leave zeros. By default, it may in a few seeds.
+    /// A setting of [the simulated disk](machines.md#disks).
+    ///
+    /// Whether a power loss may leave zeros. By default, it may in a few seeds.
     pub(crate) zeros_after_power_loss: Option<bool>,
-    /// Folders, relative to the file, whose files outlive a simulated run.
+    /// Folders, relative to the file, that [outlive a simulated run](machines.md#keep-files).
     pub(crate) keep_folders: Vec<PathBuf>,
     /// The value of `--simulate`, which overrides the file.
     #[serde(skip)]
@@ -84,8 +104,9 @@ pub struct Definition {
     /// The value of `--probes`.
     #[serde(skip)]
     pub(crate) probe_budget: Duration,
+    /// [Compose files](compose.md#in-a-system-file).
     compose: Option<Paths>,
-    /// Archives in which the images of the services are looked for first.
+    /// Archives of their images.
     images: Option<Paths>,
     #[serde(skip)]
     pub(crate) services: Arc<Services>,
@@ -94,29 +115,42 @@ pub struct Definition {
     /// The words after the name of a Compose file.
     #[serde(skip)]
     command: Words,
+    /// Run the nodes as `nobody` if Shakedown is root and has no namespaces.
     refuses_root: bool,
+    /// Commands that run once on `n1` when all nodes are ready.
     prepare: Vec<Words>,
+    /// [The server](#nodes).
     node: Option<Node>,
+    /// Overrides `[node]` on all nodes but `n1`, which then starts first.
     follower: Option<Node>,
-    /// In an included file, the keys that differ if it is a role.
+    /// Only in included servers: the keys that differ in a role.
     as_role: Node,
+    /// [Kinds of nodes](#roles).
     #[serde(rename = "roles")]
     role_tables: BTreeMap<Spanned<String>, Node>,
     /// In the order of their nodes. A file with `[node]` has one role, without a name.
     #[serde(skip)]
     pub(crate) roles: Vec<Role>,
+    /// [Faults of your own](#faults).
     pub(crate) commands: BTreeMap<String, OwnCommand>,
+    /// [Rules of your own](#rules).
     pub(crate) rules: Option<Rules>,
+    /// [The client](#the-client).
     pub(crate) client: Client,
+    /// [Tests](#tests).
     #[serde(rename = "tests")]
     test_tables: BTreeMap<Spanned<String>, TestTable>,
     /// In the order of the file.
     #[serde(skip)]
     pub(crate) tests: Vec<TestCommand>,
+    /// [Configurations, and their guarantees](#modes).
     modes: BTreeMap<Spanned<String>, Mode>,
+    /// Further placeholders, which modes and roles can override.
     variables: Table,
-    /// For some variables, the values among which each simulated seed draws.
+    /// [Values of variables](../processes/faults.md#compactions-and-snapshots) among which simulated seeds draw, if no
+    /// mode or role sets them.
     pub(crate) varied: BTreeMap<String, Vec<String>>,
+    /// [Placeholders](#placeholders) that repeat a text for every node.
     lists: BTreeMap<String, List>,
     #[serde(skip)]
     pub(crate) origin: Origin,
@@ -182,11 +216,15 @@ impl Default for Definition {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Client {
+    /// The role that gets all operations.
     role: Option<String>,
+    /// The client's command.
     pub start: Words,
+    /// Its environment.
     pub env: Table,
+    /// The limit of an operation (500).
     pub timeout_ms: u64,
-    /// True if the program drops a connection on which a reply may still arrive.
+    /// True if the client itself closes a connection on which a reply may still arrive.
     pub reconnects: bool,
 }
 
@@ -199,21 +237,34 @@ impl Default for Client {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Mode {
+    /// The mode's description.
     pub summary: String,
+    /// Levels of `shakedown list consistency`, `writes-kept`, [`recovers`](../campaigns/ending.md), or the guarantees
+    /// of [a workload](#the-client).
     claims: Vec<String>,
+    /// Overrides some of the file's variables.
     variables: Table,
+    /// A run is undecided, and does not fail, if [no request succeeds in the
+    /// end](../campaigns/ending.md#if-the-system-does-not-serve).
     pub may_block: bool,
+    /// Without it, any claim implies `writes-kept`.
     pub may_lose_writes: bool,
+    /// Overrides the file's key.
     pub nodes: Option<usize>,
+    /// Overrides the file's key.
     pub faults: Option<Vec<String>>,
+    /// Overrides the file's key.
     overlap: Option<bool>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct List {
+    /// The text for each node.
     each: String,
+    /// The separator (`","`).
     join: Option<String>,
+    /// True to leave out the node itself.
     #[serde(default)]
     others: bool,
 }

@@ -20,13 +20,17 @@ pub(crate) fn meets_programs(kind: Kind) -> bool {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct OwnCommand {
+    /// The role on whose nodes it runs.
     pub role: Option<String>,
+    /// The command that begins the fault.
     pub run: Option<Words>,
+    /// The command that ends it, repeated until it succeeds.
     pub undo: Option<Words>,
+    /// Kill the server first.
     stops: bool,
-    /// The command of the server from then on.
+    /// The server's command from then on. It implies `stops`.
     pub start: Option<Words>,
-    /// True if the command survives a brief kill of another node.
+    /// True if another node may be killed meanwhile.
     pub overlap: bool,
 }
 

@@ -20,41 +20,64 @@ const OWN_STATUSES: Range<u8> = 1..128;
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Node {
+    /// Commands that fill the empty data directory, or build programs in `{here}`. They run after `version` and the
+    /// [`draw` requests](#rules).
     pub setup: Option<Vec<Words>>,
+    /// Names and contents of files to write after the setup.
     pub files: Option<Table>,
+    /// The server's command.
     pub start: Option<Words>,
+    /// Replaces `start` once on the first node, to found a cluster.
     pub first_start: Option<Words>,
+    /// Further foreground commands.
     pub sidecars: Option<Vec<Words>>,
+    /// A check such as `{ log = "TEXT" }` (`{port}` accepts connections).
     pub ready: Option<Probe>,
+    /// A check with a `command` that succeeds only on the leader, so that faults can aim at it.
     pub leader: Option<Probe>,
+    /// The environment of the commands.
     pub env: Option<Table>,
+    /// A command that prints the version.
     pub version: Option<Words>,
+    /// `"on-failure"` or `"always"` restarts a server that [exits](#exits) (`"never"`).
     pub restart: Option<Restart>,
-    /// Further statuses that mean a clean shutdown.
+    /// Further statuses of a clean [exit](#exits).
     pub exits_after_sigterm: Option<Vec<u8>>,
+    /// Allows [crashes of child processes](#exits).
     pub children_may_crash: Option<bool>,
-    /// False for a cache, which the probes then never stop.
+    /// False for a cache, which [probes](../processes/probes.md) then never kill.
     durable: Option<bool>,
+    /// Commands that run before each restart, for example to remove a stale lock. They are skipped after `rot` and
+    /// `truncate`.
     pub repair: Option<Vec<Words>>,
+    /// Commands that run once on the first node when all are ready.
     pub prepare: Option<Vec<Words>>,
-    /// The command that runs the file `migration.sql`.
+    /// The command that runs `migration.sql`, for a role's `migrations`.
     pub migrate: Option<Words>,
-    /// Further directories that are on the node's disk.
+    /// In simulated time, further directories on the node's disk, such as `["/var/lib/store"]`.
     pub volumes: Option<Words>,
 
     // Only roles have these.
+    /// The number of nodes (1), named `db`, or `app1`, `app2` and so on.
     count: Option<usize>,
+    /// The roles that must be ready first (the order of the file).
     after: Option<Vec<String>>,
+    /// One of the servers below.
     include: Option<String>,
+    /// A directory of SQL files, applied before `prepare`. Servers other than `postgres` and `mariadb` need `migrate`.
     migrations: Option<String>,
+    /// Overrides some of the file's variables.
     pub variables: Option<Table>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Probe {
+    /// A text that the server logs.
     pub log: Option<String>,
+    /// Or a command that succeeds within 10 s.
     pub command: Option<Words>,
+    /// An optional text that this command prints.
     pub output: Option<String>,
 }
 

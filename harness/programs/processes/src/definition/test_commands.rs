@@ -56,13 +56,19 @@ impl When {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct TestTable {
+    /// The command.
     run: Words,
+    /// Test templates of Antithesis, in place of `run` and `when`.
     folder: Option<String>,
-    /// The service in whose container it runs.
+    /// The [service of Compose](compose.md#in-a-system-file) in which it runs.
     service: Option<String>,
+    /// See the next table (`"serial"`).
     when: Option<When>,
+    /// The command may fail once faults have begun. Not allowed with `first` and `once`.
     may_fail: bool,
+    /// The command's environment.
     env: Table,
+    /// The limit of one start (30000; for `once`, 300000), which faults extend.
     timeout_ms: Option<u64>,
 }
 

@@ -39,36 +39,65 @@ pub(crate) struct Project {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Keys {
+    /// [The image](#images).
     pub image: Option<String>,
+    /// Marks the image as your own code.
     pub build: Option<Json>,
+    /// As in Docker.
     pub entrypoint: Option<Words>,
+    /// As in Docker.
     pub command: Option<Words>,
+    /// As in Docker.
+    ///
     /// A variable without a value is unset.
     pub environment: BTreeMap<String, Option<String>>,
+    /// As in Docker.
     pub working_dir: Option<String>,
+    /// See [users](#users).
     pub user: Option<String>,
+    /// As in Docker.
     pub read_only: bool,
+    /// See [the start](#the-start).
     pub healthcheck: Healthcheck,
+    /// See [the start](#the-start).
     pub depends_on: BTreeMap<String, Dependency>,
+    /// **Without a policy, an exit that no fault has caused fails the run.** With one, [each exit needs a
+    /// cause](programs.md#exits).
     pub restart: Option<String>,
+    /// As in Docker.
     pub stop_signal: Option<String>,
+    /// As in Docker.
     pub stop_grace_period: Option<String>,
+    /// The nodes `api1`, `api2` and so on. The name `api` has all their addresses.
     scale: Option<usize>,
+    /// `replicas` is like `scale`, and `restart_policy` like `restart`.
     pub deploy: Deploy,
 
+    /// Further names.
     pub container_name: Option<String>,
+    /// Further names.
     pub hostname: Option<String>,
+    /// Further names.
     pub links: Vec<String>,
+    /// Further names.
     pub extra_hosts: ExtraHosts,
+    /// `aliases` are further names. All services reach each other, whatever their networks.
     pub networks: BTreeMap<String, Option<Attachment>>,
+    /// TCP ports on the tests' `localhost`, which meet the network's faults.
     pub ports: Vec<Port>,
+    /// Declares further ports for [the start](#the-start).
     pub expose: Vec<String>,
 
+    /// See [files](#files).
     pub volumes: Vec<Mount>,
+    /// See [files](#files).
     pub tmpfs: Vec<String>,
+    /// See [files](#files).
     pub secrets: Vec<Grant>,
+    /// See [files](#files).
     pub configs: Vec<Grant>,
 
+    /// A note names each key without an effect, such as `mem_limit`.
     #[serde(flatten)]
     pub others: Others,
 }

@@ -24,9 +24,14 @@ const MODEL: Rule = Rule { name: "model", summary: "the system acts as one copy 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Rules {
+    /// The names of rules for all calls of a run.
     always: Vec<String>,
+    /// The names of rules for each node's final reads.
     finally: Vec<String>,
+    /// The names of rules that must hold in at least one run.
     sometimes: Vec<String>,
+    /// The command of [your model](../histories/own-model.md), under which the calls must be linearizable. Its `input`
+    /// is `{"f": TYPE, "value": OTHER FIELDS}`, and its `output` the reply without `type`.
     model: Option<Vec<String>>,
 }
 
