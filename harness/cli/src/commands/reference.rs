@@ -2,6 +2,7 @@
 
 mod flags;
 mod keys;
+mod mappings;
 
 use std::fs;
 use std::path::{Path, PathBuf};
