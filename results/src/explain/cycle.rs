@@ -99,7 +99,7 @@ fn known(kind: &str) -> (&'static str, &'static str) {
         "ww" => ("ww", "the second overwrote a value written by the first"),
         "wr" => ("wr", "the second read a value written by the first"),
         "rw" => ("rw", "the second overwrote a value read by the first"),
-        "process" | "so" => ("process", "the same process executed the first before the second"),
+        "process" | "so" => ("process", "the same client executed the first before the second"),
         "realtime" => ("realtime", "the second began after the first had ended"),
         "seen" => (
             "seen",

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use humantime::parse_duration;
-
 use crate::output::CliError;
 
 /// Parses a duration in simulated time, in milliseconds.
@@ -23,7 +21,7 @@ pub(crate) fn wall_time(text: &str) -> Result<u64, CliError> {
 
 pub(crate) fn probe_budget(text: &str) -> Result<Duration, &'static str> {
     const DAY: Duration = Duration::from_hours(24);
-    let time = parse_duration(text).ok().filter(|time| *time <= DAY);
+    let time = parse_duration(text).filter(|time| *time <= DAY);
     time.ok_or("expected 0, or a time up to a day with its unit: 30s, 10m")
 }
 
@@ -39,7 +37,16 @@ pub(crate) fn exact_milliseconds(text: &str) -> Option<f64> {
     if text == "0" {
         return None;
     }
-    Some(parse_duration(text).ok()?.as_nanos() as f64 / 1e6)
+    Some(parse_duration(text)?.as_nanos() as f64 / 1e6)
+}
+
+/// `humantime` reads `1 30s` as 130 seconds, and overflows with twenty digits.
+fn parse_duration(text: &str) -> Option<Duration> {
+    const MAX_LENGTH: usize = 20;
+    if text.len() > MAX_LENGTH || text.contains(char::is_whitespace) {
+        return None;
+    }
+    humantime::parse_duration(text).ok()
 }
 
 #[cfg(test)]
@@ -58,7 +65,9 @@ mod tests {
     fn each_part_needs_a_number_and_a_unit() {
         assert_eq!(exact_milliseconds("1.001s"), Some(1_001.0));
         assert_eq!(exact_milliseconds("500us"), Some(0.5));
-        for text in ["", "0", "6", "s", "1m30", "1ms s", "1m-30s", "-1m90s", "1e3s"] {
+        for text in
+            ["", "0", "6", "s", "1m30", "1ms s", "1m-30s", "-1m90s", "1e3s", "1 30s", "18446744073709551615s1000ms"]
+        {
             assert_eq!(exact_milliseconds(text), None, "{text:?}");
         }
     }

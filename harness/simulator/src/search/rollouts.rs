@@ -261,7 +261,7 @@ impl Planner {
 
     /// Plans an upgrade and what may follow it: new features, or a rollback.
     fn plan(&mut self, rollout: Rollout, nodes: &[String]) {
-        // An incomplete upgrade leaves out the first node.
+        // An incomplete upgrade leaves out the first node, unless it is blue-green.
         let is_complete = nodes.len() < 2 || !self.happens(MISSED);
         let nodes = if is_complete || rollout == Rollout::BlueGreen { nodes } else { &nodes[1..] };
         let (first, others) = nodes.split_at(nodes.len().min(1));

@@ -62,10 +62,6 @@ impl Holds {
             let is_idle = hold.is_idle || self.reads.is_empty();
 
             let mut scheduled = self.scheduled.borrow_mut();
-            assert!(
-                scheduled.iter().is_sorted_by_key(|hold| hold.span_ms.start),
-                "holds are sorted by their beginnings"
-            );
             let place = scheduled.partition_point(|other| other.span_ms.start <= begins);
             scheduled.insert(place, Scheduled { span_ms: begins..begins + hold.lasts_ms, is_idle });
         }
