@@ -48,7 +48,7 @@ FAILED  stale read: raft-kv/leader-local is not linearizable
  3  0.640 s  a partition cut off n1 from n2 n3, until 1.400 s
  4  0.809 s  n2 became leader of term 3
  5  0.902 s  n2 acknowledged to client 102: set key 7 to 5
- 6  1.204 s  n1 answered client 103: key 7 is 4                         WRONG
+ 6  1.204 s  n1 answered client 103: key 7 is 4                          WRONG
 
 Why     This run is not shrunk, so its faults need not be causes.
 Replay  shakedown replay results/runs/raft-kv-leader-local-kv-4711";

@@ -129,6 +129,6 @@ mod tests {
         assert_eq!((history.len(), history.nemesis().len()), (1, 2));
         let twice = event("\"a\"", "invoke").repeat(2);
         let error = read("h", twice.as_bytes()).unwrap_err().to_string();
-        assert!(error.starts_with("h:2:1: process a invokes write while its write"), "{error}");
+        assert!(error.starts_with("h:2:1: client a invokes write while its write"), "{error}");
     }
 }
