@@ -82,7 +82,7 @@ pub struct Definition {
     pub(crate) quiet_ms: u64,
     /// A [time of the ending](campaigns.md#final-reads-and-liveness-checks).
     pub(crate) converge_ms: Option<u64>,
-    /// Whether faults overlap (some in simulated time, none in real time).
+    /// If true, faults may overlap. By default, some do in simulated time, and none in real time.
     overlap: Option<bool>,
     /// The same as `--keep-data`.
     pub(crate) keep_data: bool,
