@@ -1,6 +1,12 @@
 // Interaction with the timeline: panning, zooming, selecting, links.
 
 async function startTimeline() {
+  // Before the data is unpacked, or `follow` would undo a choice that was made meanwhile.
+  let isFollowing = false;
+  for (const label of document.querySelectorAll(".moments label")) {
+    label.addEventListener("change", () => address(`moment=${label.getAttribute("data-moment")}`));
+  }
+
   const run = await readRun();
   const canvas = byId("canvas");
   const drawing = new Drawing(run, canvas, byId("axis"));
@@ -14,8 +20,7 @@ async function startTimeline() {
   );
   let witness = 0,
     step = -1,
-    asked = 0,
-    isFollowing = false;
+    asked = 0;
 
   const redraw = () => {
     if (asked) return;
@@ -435,9 +440,6 @@ async function startTimeline() {
     redraw();
   });
   addEventListener("hashchange", follow);
-  for (const label of document.querySelectorAll(".moments label")) {
-    label.addEventListener("change", () => address(`moment=${label.getAttribute("data-moment")}`));
-  }
   new ResizeObserver(redraw).observe(canvas);
 
   const wrong = document.querySelector(".diagram [data-wrong]");
