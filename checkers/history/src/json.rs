@@ -111,7 +111,8 @@ impl<'de> Visitor<'de> for AValue {
     }
 
     fn visit_f64<E: serde::de::Error>(self, number: f64) -> Result<Value, E> {
-        Value::decimal(number).ok_or_else(|| too_large(number))
+        // The float is rounded, so the message does not quote it.
+        Value::decimal(number).ok_or_else(|| too_large("a long number"))
     }
 
     fn visit_str<E>(self, text: &str) -> Result<Value, E> {
@@ -141,7 +142,7 @@ impl<'de> Visitor<'de> for AValue {
     }
 }
 
-fn too_large<E: serde::de::Error>(number: impl fmt::Display) -> E {
+fn too_large<E: serde::de::Error>(number: &str) -> E {
     E::custom(format_args!("found {number}: expected a number that fits into 64 bits"))
 }
 

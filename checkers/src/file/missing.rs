@@ -144,7 +144,7 @@ fn contains(item: Item<'_>, value: &Value) -> bool {
 /// The answers of the operations in all proofs.
 fn shown_answers(checked: &Checked) -> impl Iterator<Item = &Value> {
     let shown = checked.verdict().anomalies().iter().flat_map(Anomaly::operations);
-    shown.flat_map(|id| answers(checked.history.operation(id))).filter(|answer| **answer != Value::Nil)
+    shown.flat_map(|id| answers(checked.history.operation(id)))
 }
 
 /// Tests write counts from 1, as numbers or within texts. Such an answer that nobody wrote is a read out of thin air.
@@ -171,7 +171,7 @@ fn unwritten_answer(checked: &Checked) -> Option<&Value> {
         initial => initial.as_ref() == Some(answer),
     };
     let is_written = |answer: &Value| checked.history.operations().any(|operation| may_write(operation, answer));
-    let unusual = shown_answers(checked).filter(|answer| !looks_like_data(answer));
+    let unusual = shown_answers(checked).filter(|answer| **answer != Value::Nil && !looks_like_data(answer));
     unusual.take(MAX_CANDIDATES).find(|answer| !is_initial(answer) && !is_written(answer))
 }
 
@@ -181,6 +181,23 @@ struct Trial {
     /// With its value, as it must be typed.
     option: String,
     checked: Checked,
+}
+
+impl Trial {
+    /// Ranks proofs of the same violation. One without nil reads as the file does. Among those with nil, that of
+    /// `--missing` is a violation without the option, too.
+    fn preference(&self) -> (bool, bool) {
+        (!self.shows_nil(), self.name == MISSING)
+    }
+
+    fn shows_nil(&self) -> bool {
+        shown_answers(&self.checked).any(|answer| *answer == Value::Nil)
+    }
+
+    fn note(&self, answer: &Value) -> String {
+        let spelling = if self.name == MISSING && self.shows_nil() { ", which it shows as nil" } else { "" };
+        format!("this is the proof with {}: nobody wrote the answer {answer}{spelling}", self.option)
+    }
 }
 
 impl Request {
@@ -207,14 +224,13 @@ impl Request {
             return Err(question(failed, &answer, trial));
         }
 
-        // The operations of a proof with `--missing` are a violation without the option, too.
-        let latest = trials.into_iter().max_by_key(|trial| (first_wrong_answer(&trial.checked), trial.name == MISSING));
-        if let Some(Trial { option, mut checked, .. }) = latest
-            && first_wrong_answer(&checked) > first_wrong_answer(failed)
+        let latest = trials.into_iter().max_by_key(|trial| (first_wrong_answer(&trial.checked), trial.preference()));
+        if let Some(trial) = latest
+            && first_wrong_answer(&trial.checked) > first_wrong_answer(failed)
         {
-            checked.reading = std::mem::take(&mut failed.reading);
-            checked.reading.notes.push(format!("this is the proof with {option}: nobody wrote the answer {answer}"));
-            *failed = checked;
+            let mut reading = std::mem::take(&mut failed.reading);
+            reading.notes.push(trial.note(&answer));
+            *failed = Checked { reading, ..trial.checked };
         }
         Ok(())
     }

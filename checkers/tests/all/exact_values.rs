@@ -146,6 +146,18 @@ fn an_answer_that_nobody_wrote_does_not_hide_a_violation() {
 }
 
 #[test]
+fn a_proof_shows_no_nil_that_the_file_lacks_without_saying_so() {
+    let stale = checked(table(&["read,x,0", "write,x,5", "read,x,0"]), |_| {}).unwrap();
+    assert!(
+        stale.history.operations().filter(|read| read.function() == "read").all(|read| *read.result() == Value::Int(0))
+    );
+    assert!(stale.notes().any(|note| note.contains("--initial 0")));
+
+    let lost = checked(table(&["dequeue,q,-1", "enqueue,q,1", "dequeue,q,-1"]), |_| {}).unwrap();
+    assert!(lost.notes().any(|note| note.ends_with("the answer -1, which it shows as nil")));
+}
+
+#[test]
 fn a_value_that_was_written_cannot_stand_for_nothing() {
     let refusal = checked(table(&["write,x,0", "read,x,0"]), |options| options.missing = Some(Value::Int(0)));
     assert!(refusal.unwrap_err().to_string().contains("also writes"));

@@ -65,7 +65,9 @@ fn causes(history: &History, question: &Question, answer: &Answer, budget: &Budg
     if is_short && doubtful_failure.is_none() {
         hints.extend(initial_value_hint(history, question, budget));
     }
-    if is_short && hints.is_empty() && is_about_registers(question) && shown().any(returned_nil) {
+    // With a value that stands for nothing, the nil of a proof is not the file's.
+    let has_own_nil = history.missing().is_none() && shown().any(returned_nil);
+    if is_short && hints.is_empty() && is_about_registers(question) && has_own_nil {
         hints.extend(unrecorded_reads_hint(history, question, budget));
     }
 

@@ -79,10 +79,7 @@ fn errors_name_the_problem_and_its_place() {
         (event(r#""process":{}"#), "h:1:1: found `{}` in `process`"),
         (event(r#""time":-2"#), "h:1:1: found `-2` in `time`: expected a time: nanoseconds from 0"),
         (event(r#""f":"r""#), "h:1:1: found the field `f` twice: expected it once"),
-        (
-            event(r#""value":1000000000000000000000"#),
-            "h:1:1: found 1000000000000000000000: expected a number that fits",
-        ),
+        (event(r#""value":100000000000000000001"#), "h:1:1: found a long number: expected a number that fits"),
         (event(r#""value":1e999"#), "h:1:1: found 1e999: expected a number that fits into 64 bits"),
         (event(r#""value":{"a":1,"a":2}"#), "h:1:1: found the key a twice: expected it once"),
     ] {
