@@ -38,7 +38,7 @@ impl<'a> Check<'a> {
         let mut questions = Vec::new();
         let mut checked = self.under_fitting_model(read, &mut questions).map_err(|error| {
             let settlement = Settlement::new(&questions, VerdictKind::Unknown, None);
-            if settlement.is_open() { self.refusal(&settlement, &error.to_string(), &[]) } else { error }
+            if settlement.is_open() { self.refusal(&settlement, error.problem(), &[]) } else { error }
         })?;
 
         checked.reading.settle_lines(checked.kind(), checked.is_proven(), self.file, self.request.reader())?;

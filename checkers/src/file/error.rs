@@ -1,6 +1,7 @@
 //! The reasons why a file gets no verdict.
 
-use std::path::Path;
+use std::fmt;
+use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
@@ -12,9 +13,10 @@ pub const ITEM: &str = "\n  - ";
 
 /// The reason why a file has no verdict. The message is that of `shakedown check`, and names options by their flags.
 #[derive(Clone, Debug, Error)]
-#[error("{message}")]
 pub struct CheckError {
     kind: ErrorKind,
+    /// The file that is named before the message.
+    file: Option<PathBuf>,
     message: String,
 }
 
@@ -36,7 +38,7 @@ pub enum ErrorKind {
 
 impl CheckError {
     pub(super) fn new(kind: ErrorKind, message: impl ToString) -> CheckError {
-        CheckError { kind, message: message.to_string() }
+        CheckError { kind, file: None, message: message.to_string() }
     }
 
     /// The category of the error.
@@ -44,12 +46,26 @@ impl CheckError {
         self.kind
     }
 
+    /// The message without the file that [`CheckError::in_file`] has added.
+    pub(super) fn problem(&self) -> &str {
+        &self.message
+    }
+
     pub(super) fn in_file(self, file: &Path) -> CheckError {
-        CheckError::new(self.kind, format!("{}: {self}", file.display()))
+        CheckError { kind: self.kind, file: Some(file.to_owned()), message: self.to_string() }
     }
 
     pub(super) fn with_advice(self, advice: &str) -> CheckError {
-        CheckError::new(self.kind, format!("{self}; {advice}"))
+        CheckError { message: format!("{}; {advice}", self.message), ..self }
+    }
+}
+
+impl fmt::Display for CheckError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(file) = &self.file {
+            write!(f, "{}: ", file.display())?;
+        }
+        f.write_str(&self.message)
     }
 }
 

@@ -145,10 +145,7 @@ impl<'q> Settlement<'q> {
                 confirmation.push(pair.clone());
             }
         }
-        lines.push(format!(
-            "As it was read: {}",
-            printable(outcome.trim_start_matches(&format!("{}: ", file.display())))
-        ));
+        lines.push(format!("As it was read: {}", printable(outcome)));
         let option = printable(&option(&confirmation)).into_owned();
         if !self.open.iter().any(|(question, _)| question.may_hold_all_answers()) {
             lines.push(match self.confirmed {
