@@ -76,7 +76,7 @@ impl<'a> Scorecard<'a> {
 
     /// Explains the signs that stand in place of a figure.
     fn signs(&self) -> Vec<String> {
-        meanings(|sign| self.readings().any(|reading| reading.text.ends_with(sign))).collect()
+        meanings(|sign| self.readings().any(|reading| reading.has_sign(sign))).collect()
     }
 
     /// The bars of a column share a scale, and so do those of all latencies.

@@ -187,7 +187,7 @@ fn proof(
         process: operation.process(),
         client_label: client_labels.get(&operation.process()).unwrap_or(&client).clone(),
         client,
-        bar_words: inside(&words).to_owned(),
+        bar_words: steps(operation).unwrap_or_else(|| words.clone()),
         words: values.fitted(&words, 160),
         from: operation.invoked_at().unwrap_or_default(),
         to: if operation.completed() == NEVER { None } else { operation.completed_at() },
@@ -206,8 +206,18 @@ pub(crate) fn client_words(history: &History, process: u32) -> String {
 }
 
 /// Returns the steps of a transaction without the surrounding `txn […]`, to save space in the chart.
-fn inside(words: &str) -> &str {
-    words.strip_prefix("txn [").and_then(|rest| rest.strip_suffix(']')).unwrap_or(words)
+fn steps(operation: Operation<'_>) -> Option<String> {
+    if operation.function() != "txn" || operation.key().is_some() {
+        return None;
+    }
+
+    let is_ok = operation.outcome() == Outcome::Ok;
+    let steps = match (operation.argument(), operation.result()) {
+        (Value::Nil | Value::List(_), Value::List(answered)) if is_ok => answered,
+        (Value::List(asked), result) if !is_ok || *result == Value::Nil => asked,
+        _ => return None,
+    };
+    Some(Vec::from_iter(steps.iter().map(Value::to_string)).join(" "))
 }
 
 /// Returns the letter for an operation of a witness: `A` to `Z`, then `AA`.

@@ -2,6 +2,7 @@
 
 use crate::comparison::Figure;
 use crate::comparison::cell::Cell;
+use crate::comparison::survival::ENDLESS;
 
 pub(super) struct Reading {
     /// Tells the readings of one cell apart: `read`, `minority`. Empty if the cell has only one.
@@ -46,6 +47,12 @@ impl Reading {
 
     pub(crate) fn labelled(self, label: &str) -> Reading {
         Reading { label: label.to_owned(), ..self }
+    }
+
+    /// True if this sign stands in place of the figure, or of its upper end: `2 s, or endless`.
+    pub(crate) fn has_sign(&self, sign: &str) -> bool {
+        let may_be_endless = self.figure.is_some_and(|figure| figure.most.is_infinite());
+        self.text == sign || may_be_endless && sign == ENDLESS[0]
     }
 
     /// Example: `minority spread: 25–35 %`.
