@@ -76,6 +76,8 @@ thread_local! {
     static FOLLOWS_TASKS: Cell<bool> = const { Cell::new(false) };
     /// The message of the latest panic, and its file and line.
     static PANIC: RefCell<Option<(String, Option<String>)>> = const { RefCell::new(None) };
+    /// Set by [`end_endless_loop`] until the panic hook runs.
+    static IS_ENDLESS_LOOP: Cell<bool> = const { Cell::new(false) };
     static LISTENER: RefCell<Option<DefaultGuard>> = const { RefCell::new(None) };
 }
 
@@ -170,7 +172,12 @@ fn record<R>(act: impl FnOnce(&mut Recorder) -> R) -> Option<R> {
 /// would never let time pass.
 const MAX_ACTIVITY: u32 = 1_000_000;
 
-pub(in crate::simulation) const ENDLESS_LOOP: &str = "it is in an endless loop";
+/// Ends the current process with a panic. The payload is text, because tokio and other panic hooks print no other type.
+#[cold]
+pub(in crate::simulation) fn end_endless_loop(symptom: &str) -> ! {
+    IS_ENDLESS_LOOP.set(true);
+    panic!("it is in an endless loop: {symptom}");
+}
 
 /// Counts a wake-up, message or event.
 ///
@@ -180,7 +187,9 @@ pub(crate) fn count_activity() {
     let activity = ACTIVITY.get() + 1;
     // Resets the count, so that the panic hits only this process.
     ACTIVITY.set(activity % MAX_ACTIVITY);
-    assert!(activity < MAX_ACTIVITY, "{ENDLESS_LOOP}: a million steps within a millisecond");
+    if activity >= MAX_ACTIVITY {
+        end_endless_loop("a million steps within a millisecond");
+    }
 }
 
 /// Suspends or resumes a host. Tasks that were woken meanwhile run when it resumes.
@@ -386,7 +395,7 @@ fn on_panic(panicked: &PanicHookInfo<'_>, print: impl FnOnce()) {
     }
 
     let mut message = advice::instead_of(panicked.payload_as_str().unwrap_or("a panic without a message"));
-    if message.starts_with(ENDLESS_LOOP) {
+    if IS_ENDLESS_LOOP.take() {
         // The place is that of our own check.
         place = None;
         tasks::note_spinning();
@@ -396,7 +405,8 @@ fn on_panic(panicked: &PanicHookInfo<'_>, print: impl FnOnce()) {
     }
 
     if !is_recording() {
-        // A blocking task of a killed process may panic over the files that it can't write any more.
+        // A blocking task of a killed process may panic over the files that it can't write any more. The user's
+        // `unwrap` keeps only the text of that error.
         if !message.contains(KILLED) {
             process::report(Report::Panic(message, place));
             in_one_turn(print);

@@ -78,7 +78,9 @@ impl Running {
         let is_idle = matches!(halt, Halt::Idle(_)) && rounds_left > 0;
         self.busy_rounds =
             if is_idle { 0 } else { self.busy_rounds + (ROUNDS_PER_STEP - FREE_ROUNDS).saturating_sub(rounds_left) };
-        assert!(self.busy_rounds < MAX_BUSY_ROUNDS, "{}: its tasks never wait", host_context::ENDLESS_LOOP);
+        if self.busy_rounds >= MAX_BUSY_ROUNDS {
+            host_context::end_endless_loop("its tasks never wait");
+        }
 
         let tasks_due_in = match halt {
             Halt::Idle(timer) => timer.unwrap_or(Duration::MAX),
