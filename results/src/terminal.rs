@@ -255,7 +255,8 @@ impl AnomalyText<'_> {
         lines
     }
 
-    /// The reasons of the edges are left out if the anomaly's `sentence` has all of them.
+    /// The reasons of the edges are left out if the anomaly's `sentence` has all of them. Only the printed text
+    /// shows that, because a long sentence is clipped.
     fn edges(&self, sentence: &str) -> Vec<String> {
         let edges = &self.anomaly.edges;
         if !edges.is_empty() && edges.iter().all(|edge| sentence.contains(&self.values.apply(&edge.reason))) {

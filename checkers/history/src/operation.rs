@@ -160,7 +160,7 @@ impl<'a> Operation<'a> {
     /// Both times for display, without what they share: `1.204..1.207 s`, `tick 3..5`, `1.204.. s` if there is no end.
     pub fn period(self) -> String {
         let (from, to) = (self.beginning(), self.end());
-        // Units are words behind a number, `tick` and dates stand before it.
+        // The source's notation gives only text. Units are words behind a number, `tick` and dates stand before it.
         let unit = from.rfind(' ').filter(|at| from[at + 1..].starts_with(char::is_alphabetic));
         let (begun, unit) = from.split_at(unit.unwrap_or(from.len()));
         if self.completed() == NEVER {

@@ -69,7 +69,7 @@ impl Column {
         format!("{}{space}{}", self.group, self.name)
     }
 
-    /// Returns true for columns of numbers, which are aligned to the right.
+    /// Returns true for columns of numbers, which are aligned to the right. This is only layout, so the text decides.
     fn is_number(&self) -> bool {
         let is_number = |cell: &Cell| {
             cell.class == "poor"

@@ -128,6 +128,7 @@ pub fn what_failed(record: &RunRecord) -> String {
     };
     let planted = if record.defect.is_some() { " (planted bug)" } else { "" };
     let Some(anomaly) = failing(record) else {
+        // The record stores the reason as one text, with the quoted lines of a program. The headline joins its lines.
         let reason =
             record.undecided.as_deref().unwrap_or("no reason recorded").replace("\n  |", " |").replace('\n', ". ");
         return format!("{subject}{planted}: {}", visible(&reason));

@@ -283,6 +283,7 @@ fn print_changed_environment(folder: &Path, judged: &JudgedRun) {
     }
 }
 
+/// The names in a line of `environment.txt`. A recorded run stores them nowhere else.
 #[cfg(unix)]
 fn variables_in(line: &str) -> Option<std::collections::BTreeSet<&str>> {
     Some(line.split_once("the variables ")?.1.split(' ').collect())

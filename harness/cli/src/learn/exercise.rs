@@ -111,7 +111,8 @@ fn judge(history: &History) -> Result<(Option<Level>, Option<String>), CliError>
     Ok((None, reason))
 }
 
-/// Removes the numbers of operations and events, which the drawing does not show.
+/// Removes the numbers of operations and events, which the drawing does not show. An anomaly has its explanation only
+/// as a sentence.
 fn without_numbers(sentence: &str, history: &History) -> String {
     let mut text = sentence.to_owned();
     // From the greatest number, because `operation 1` is also the beginning of `operation 12`.

@@ -524,7 +524,7 @@ const FAILED: &str = "the disk failed to sync";
 /// The same errors, as `std::fs` reports them.
 const OF_SYSTEM: [&str; 2] = ["No space left on device", "Input/output error"];
 
-/// True if a panic message contains one of these errors, as `unwrap` prints it.
+/// True if a panic message contains one of these errors. The user's `unwrap` keeps only the text of an error.
 pub(crate) fn is_refusal(message: &str) -> bool {
     [FULL, FAILED].iter().chain(&OF_SYSTEM).any(|error| message.contains(error))
 }

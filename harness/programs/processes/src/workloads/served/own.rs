@@ -70,7 +70,8 @@ struct FinalReads {
     operations: Vec<Request>,
 }
 
-/// True if the application has answered an operation with "no", as a shop that is sold out does.
+/// True if the application has answered an operation with "no", as a shop that is sold out does. The format of
+/// histories has only the error to store that in.
 pub(crate) fn was_refused(operation: &Operation<'_>) -> bool {
     matches!(operation.error(), Some(Value::Text(error)) if error.starts_with(REFUSED))
 }
