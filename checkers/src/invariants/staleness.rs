@@ -244,10 +244,10 @@ impl<'a> Measures<'a> {
                 continue;
             }
 
-            let settled = settled.get(&read.result_id()).copied().filter(|_| !is_initial);
+            let settled = if is_initial { None } else { settled.get(&read.result_id()).copied() };
             let first_newer = settled.map_or(0, |(end, _)| certain.partition_point(|write| write.invoked() < end));
             let versions = ended.count_from(first_newer);
-            let since = first_to_complete.get(first_newer).filter(|_| versions > 0);
+            let since = if versions > 0 { first_to_complete.get(first_newer) } else { None };
             let nanoseconds = match since {
                 Some(first) => read.invoked_at().zip(first.completed_at()).map(|(now, then)| now.saturating_sub(then)),
                 None => read.invoked_at().map(|_| 0),
@@ -287,7 +287,7 @@ fn report(object: &Object<'_>, worst: &Measured<'_>, versions: u64, findings: &m
     let acknowledged =
         worst.source.filter(|source| source.outcome() == Outcome::Ok).map_or(NEVER, Operation::completed);
     let is_read_needed = newer.iter().any(|write| write.invoked() < acknowledged);
-    let settled = worst.settled.filter(|_| is_read_needed).map(|(_, operation)| operation);
+    let settled = if is_read_needed { worst.settled.map(|(_, operation)| operation) } else { None };
     let proof = newer.into_iter().chain([read]).chain(worst.source).chain(settled);
     findings.anomalies.push(anomaly("stale-read", proof, sentence));
 }

@@ -32,11 +32,14 @@ impl Totals {
         let reads = done(history, "read").filter(|read| read.key_id() == key);
         let totals: Vec<(u64, i64)> =
             reads.filter_map(|read| Some((read.completed_at()?, sum(read.result())?))).collect();
+        if totals.is_empty() {
+            return None;
+        }
 
         // The expected total comes from the record, else from the opening of the bank, else from the most common read.
         let stated = record.figures.get(EXPECTED_TOTAL).map(|total| total.cast_signed());
         let stated = stated.or_else(|| sum(done(history, "open").find(|open| open.key_id() == key)?.argument()));
-        let expected = stated.or_else(|| most_common(&totals)).filter(|_| !totals.is_empty())?;
+        let expected = stated.or_else(|| most_common(&totals))?;
         let what = if stated.is_some() { "the expected total" } else { "the most common total" };
 
         let reads = counted(totals.len() as u64, "read");

@@ -93,7 +93,7 @@ impl<'t> Sample<'t> {
         }
 
         let column_with_types =
-            self.only(|cell| event_type::spelled(cell).is_some()).filter(|_| has_invocations(self.table));
+            if has_invocations(self.table) { self.only(|cell| event_type::spelled(cell).is_some()) } else { None };
         match [Column::Start, Column::End, Column::Duration].map(has) {
             // A table of events needs a type. One of operations needs two of the start, the end and the duration.
             _ if has(Column::Type) => {}

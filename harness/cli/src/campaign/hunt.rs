@@ -264,7 +264,8 @@ fn look_for(
         .and_then(|record| verdict(pairing_of(record)?, &Scenario { defect: None, ..scenario.clone() }, record.seed));
 
     let shrinking_began = ProcessTime::now();
-    let shrunk_plan = failing.filter(|_| arguments.shrink).and_then(|record| {
+    let to_shrink = if arguments.shrink { failing } else { None };
+    let shrunk_plan = to_shrink.and_then(|record| {
         let pairing = pairing_of(record)?;
         let judged = pairing.run(pairing.draw(scenario, record.seed).ok()?).ok()?;
         let shrunk = shrink(pairing, judged, Effort { runs: 1_500, threads, interrupted: None })?;
