@@ -53,12 +53,13 @@ pub fn breaker_opens(attempts: &[Attempt], options: &BreakerOptions) -> Judgemen
     let mut opened = 0;
     let mut probes = 0;
     let mut first: Option<(u64, Judgement)> = None;
+    let mut undecided = None;
 
     for ((caller, callee), events) in events_by_pair(attempts) {
         let Some(Replay { breaker, breach }) = replay(attempts, events, options) else {
-            return Judgement::unknown(format!(
-                "{caller} got too many answers of {callee} at the same time to tell when its breaker was open"
-            ));
+            // Another pair may still prove a violation.
+            undecided.get_or_insert((caller, callee));
+            continue;
         };
 
         opened += breaker.opened;
@@ -72,6 +73,11 @@ pub fn breaker_opens(attempts: &[Attempt], options: &BreakerOptions) -> Judgemen
 
     let judgement = match first {
         Some((_, broken)) => broken,
+        None if let Some((caller, callee)) = undecided => {
+            return Judgement::unknown(format!(
+                "{caller} got too many answers of {callee} at the same time to tell when its breaker was open"
+            ));
+        }
         None if opened == 0 => Judgement::unknown(format!(
             "no caller saw {} failures of one callee within {}, so no breaker had to open{}",
             options.failures,
@@ -418,6 +424,30 @@ mod tests {
         let fifth = [(15_111, 15_112, Failed), (15_114, 15_120, Ok)];
         let then: Vec<_> = then.into_iter().take(6).chain(fifth).collect();
         assert_eq!(judge(&then), "attempt-while-open", "the fifth failure opens it in either case");
+    }
+
+    #[test]
+    fn a_violation_wins_over_an_undecided_pair() {
+        let options = BreakerOptions { probes: 2, ..BreakerOptions::default() };
+        let failures = (0..5).map(|nth| attempt(nth, nth * 10, nth * 10 + 10, Failed));
+
+        // Each round of a success and a failure at the same time adds a possible state.
+        let mut undecided: Vec<Attempt> = failures.clone().collect();
+        for round in 1..=2 * MAX_STATES as u64 {
+            let start = round * 6_000;
+            undecided.extend([attempt(start, start, start + 10, Ok), attempt(start + 1, start, start + 10, Failed)]);
+        }
+        let judged = breaker_opens(&undecided, &options);
+        assert_eq!(name(&judged), "unknown");
+        assert!(judged.sentence.contains("too many answers of service"), "{}", judged.sentence);
+
+        // Pairs are judged in the order of their names.
+        for callee in ["cache", "store"] {
+            let wrong = failures.clone().chain([attempt(5, 60, 70, Ok)]);
+            let mut log = undecided.clone();
+            log.extend(wrong.map(|one| Attempt { callee: callee.into(), ..one }));
+            assert_eq!(name(&breaker_opens(&log, &options)), "attempt-while-open", "{callee}");
+        }
     }
 
     #[test]
