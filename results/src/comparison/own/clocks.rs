@@ -32,13 +32,16 @@ fn losses(modes: &[&MeasuredMode]) -> String {
     if noticing.is_empty() {
         return "No clock shows which of the lost writes were in conflict".to_owned();
     }
+
+    let (show, their) = if noticing.len() == 1 { ("shows", "its") } else { ("show", "their") };
     if silent.is_empty() {
-        return format!("{} shows which of the lost writes were in conflict", names(&noticing));
+        return format!("{} {show} which of the lost writes were in conflict", names(&noticing));
     }
 
     let noticed = grouped(noticing.iter().map(|mode| noticed_losses(mode)).sum());
+    let lose = if silent.len() == 1 { "loses" } else { "lose" };
     format!(
-        "{} shows {noticed} of its lost writes as conflicts; {} lose them silently",
+        "{} {show} {noticed} of {their} lost writes as conflicts; {} {lose} them silently",
         names(&noticing),
         names(&silent)
     )
