@@ -494,7 +494,7 @@ impl Assembly {
         if let Some(keys) = self.keys.as_mut().filter(|keys| keys.needs_events()) {
             let history = &self.history;
             let (value, function) = (history.so_far().item(event.value), history.name_of(event.function));
-            keys.record(&event, value, function, history.open_operation(event.process), &place)?;
+            keys.record(&event, value, function, history.open_operation(event.process), &self.clients, &place)?;
         }
 
         let added = if is_lone_completion { self.history.push_alone(event) } else { self.history.push_client(event) };

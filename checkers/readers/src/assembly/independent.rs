@@ -19,6 +19,7 @@
 use shakedown_history::internal::{ClientEvent, ColumnsMut, NO_KEY};
 use shakedown_history::{BrokenRule, EventType, History, Item, List, Operation, Place, Value, ValueId};
 
+use super::clients::Clients;
 use crate::mapping::is_packed;
 
 /// Inspects the events of a history in order to find out if its pairs contain keys.
@@ -160,6 +161,7 @@ impl IndependentKeys {
         value: Item<'_>,
         function: &str,
         open: Option<Operation<'_>>,
+        clients: &Clients,
         place: impl Fn() -> Place,
     ) -> Result<(), (Place, String)> {
         let (Some(function), None) = (Function::named(function), event.key) else {
@@ -182,7 +184,7 @@ impl IndependentKeys {
 
         if matches!(self.pairs, Pairs::Unknown | Pairs::Tuples)
             && self.misfit.is_none()
-            && let Some(problem) = misfit(event, value, function, open)
+            && let Some(problem) = misfit(event, value, function, open, clients)
         {
             self.misfit = Some((place(), problem));
         }
@@ -239,7 +241,13 @@ fn without_key_inside(mut packed: Value, function: &str) -> Value {
 
 /// The reason why an event contradicts a history with keys in pairs, if it does.
 #[inline(always)]
-fn misfit(event: &ClientEvent, value: Item<'_>, function: Function<'_>, open: Option<Operation<'_>>) -> Option<String> {
+fn misfit(
+    event: &ClientEvent,
+    value: Item<'_>,
+    function: Function<'_>,
+    open: Option<Operation<'_>>,
+    clients: &Clients,
+) -> Option<String> {
     let Function { name: function, takes_nothing, .. } = function;
     let Some(items) = keyed(value, function) else {
         let needs_key = match event.event_type {
@@ -264,5 +272,5 @@ fn misfit(event: &ClientEvent, value: Item<'_>, function: Function<'_>, open: Op
         key: key.to_value(),
         opened_key: opened_key.to_value(),
     };
-    (key != opened_key).then(|| rule().to_string())
+    (key != opened_key).then(|| clients.describe(rule()))
 }

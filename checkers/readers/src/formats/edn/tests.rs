@@ -136,6 +136,16 @@ fn mixing_reads_with_and_without_keys_is_an_error() {
 }
 
 #[test]
+fn a_completion_on_another_key_names_its_client() {
+    let invoked = r#"{:process "alice", :type :invoke, :f :read, :value [7 nil]}"#;
+    let completed = r#"{:process "alice", :type :ok, :f :read, :value [8 1]}"#;
+    assert_eq!(
+        error_of(&format!("{invoked}\n{completed}")),
+        "h:2:1: client alice completes read on key 8, but had invoked it on key 7"
+    );
+}
+
+#[test]
 fn errors_name_the_problem_and_its_place() {
     for (edn, error) in [
         ("{:type :invoke :f :x}\n{:type :invoke :f :x}", "h:2:1: found no process: expected an event with process"),
