@@ -45,6 +45,7 @@ pub mod internal {
     pub use super::error::ITEM;
     pub use super::growing::Growing;
     pub use super::initial::spelled;
+    pub use super::names::{MAELSTROM_WORKLOADS, converges};
     pub use super::operation_counts::OperationCounts;
     pub use super::options::{ModelProgram, StartedModel};
     pub use super::proposal::propose;

@@ -43,20 +43,26 @@ const SYNONYMS: [(&str, &str); 25] = [
 /// Functions that leave nil in a register, as long as they have no argument but the key.
 const DELETES: [&str; 3] = ["del", "delete", "remove"];
 
+/// The workloads of Maelstrom that are accepted as models, each with its subject.
+pub const MAELSTROM_WORKLOADS: [(&str, Subject); 9] = [
+    ("broadcast", Subject::Invariant(Invariant::SetFull)),
+    ("g-set", Subject::Invariant(Invariant::SetFull)),
+    ("g-counter", Subject::Invariant(Invariant::Counter)),
+    ("pn-counter", Subject::Invariant(Invariant::Counter)),
+    ("lin-kv", Subject::Objects(ModelName::Kv)),
+    ("seq-kv", Subject::Objects(ModelName::Kv)),
+    ("lww-kv", Subject::Objects(ModelName::Kv)),
+    ("txn-list-append", Subject::Transactions(Workload::ListAppend)),
+    ("txn-rw-register", Subject::Transactions(Workload::RwRegister)),
+];
+
 /// Maps the workload names of Maelstrom.
 pub(super) fn of_maelstrom(name: &str) -> Option<Subject> {
-    Some(match name {
-        "broadcast" | "g-set" => Subject::Invariant(Invariant::SetFull),
-        "g-counter" | "pn-counter" => Subject::Invariant(Invariant::Counter),
-        "lin-kv" | "seq-kv" | "lww-kv" => Subject::Objects(ModelName::Kv),
-        "txn-list-append" => Subject::Transactions(Workload::ListAppend),
-        "txn-rw-register" => Subject::Transactions(Workload::RwRegister),
-        _ => return None,
-    })
+    MAELSTROM_WORKLOADS.into_iter().find(|(known, _)| *known == name).map(|(_, subject)| subject)
 }
 
 /// True for the workloads of Maelstrom whose counters need not be exact before the last reads.
-pub(super) fn converges(name: &str) -> bool {
+pub fn converges(name: &str) -> bool {
     matches!(name, "g-counter" | "pn-counter")
 }
 

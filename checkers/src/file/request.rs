@@ -286,6 +286,7 @@ pub fn model_names() -> Vec<&'static str> {
     let objects = ModelName::all().map(|model| model.name());
     let workloads = Workload::ALL.iter().map(|workload| workload.name());
     let invariants = Invariant::ALL.iter().map(|invariant| invariant.name());
-    let names: IndexSet<&str, FxBuildHasher> = objects.chain(workloads).chain(invariants).collect();
+    let of_maelstrom = names::MAELSTROM_WORKLOADS.map(|(name, _)| name);
+    let names: IndexSet<&str, FxBuildHasher> = objects.chain(workloads).chain(invariants).chain(of_maelstrom).collect();
     names.into_iter().collect()
 }

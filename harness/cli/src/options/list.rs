@@ -8,12 +8,13 @@ use crate::comparison::guarantees::table;
 use clap::builder::{PossibleValue, StringValueParser, TypedValueParser};
 use clap::{Arg, Args, Command, ValueEnum};
 use serde_json::json;
+use shakedown_checkers::file::internal::{MAELSTROM_WORKLOADS, converges};
 use shakedown_checkers::invariants::Invariant;
 use shakedown_checkers::levels::Level;
 use shakedown_checkers::model::ModelName;
 use shakedown_checkers::sorting::SharedSort;
 use shakedown_checkers::transactions::Workload;
-use shakedown_checkers::{Claim, Rule};
+use shakedown_checkers::{Claim, Rule, Subject};
 use shakedown_engine::catalogue::Pairing;
 use shakedown_results::terminal::listed;
 use shakedown_simulator::faults::{Group, Kind, Need, Tag};
@@ -303,7 +304,13 @@ fn models() -> Vec<Item> {
     let rules = Invariant::ALL.iter().filter(is_rule).map(|rule| item("models", rule.name(), rule.summary()));
     let requests = item("models", "requests", "logs of requests, judged by the rules for retries and overload");
     let locks = item("models", "locks", "logs of locks, judged by the rules for leases and fencing tokens");
-    objects.chain(transactions).chain(rules).chain([requests, locks]).collect()
+    let of_maelstrom = MAELSTROM_WORKLOADS.map(maelstrom_item);
+    objects.chain(transactions).chain(rules).chain([requests, locks]).chain(of_maelstrom).collect()
+}
+
+fn maelstrom_item((name, subject): (&str, Subject)) -> Item {
+    let reads = if converges(name) { ", by its last reads only" } else { "" };
+    item("models", name, &format!("Maelstrom's workload: judged as {}{reads}", subject.name()))
 }
 
 fn defect_item(system: &str, defect: &DefectInfo) -> Item {
@@ -384,6 +391,16 @@ fn modes(pairings: &[Box<dyn Pairing>]) -> Vec<(&SystemInfo, &ModeInfo, Vec<&'st
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_accepted_model_is_listed() {
+        let listed = models();
+        let accepted = shakedown_checkers::file::internal::model_names();
+        assert!(accepted.contains(&"g-counter"));
+        for name in accepted {
+            assert!(listed.iter().any(|model| model.name == name), "{name} is missing");
+        }
+    }
 
     #[test]
     fn every_claimed_rule_has_a_meaning() {
