@@ -51,6 +51,7 @@ pub mod internal {
     pub use super::proposal::propose;
     pub use super::request::model_names;
     pub use super::source::{check_joined, is_repeatable};
+    pub use crate::advice::Advice;
 }
 
 /// Reads a history and judges it. `shakedown check` calls this function, so both give the same verdict.

@@ -38,8 +38,7 @@
 #[cfg(test)]
 extern crate self as shakedown_checkers;
 
-#[doc(hidden)]
-pub mod advice;
+mod advice;
 #[doc(hidden)]
 pub mod causal;
 #[doc(hidden)]

@@ -32,6 +32,7 @@ pub struct Question {
     #[doc(hidden)]
     pub external: Option<Arc<External>>,
     /// The wording of the advice in the reason of a check that reaches a limit.
+    // A private field would forbid `Question { initial, ..other }` in other crates.
     #[doc(hidden)]
     pub advice: Advice,
 }

@@ -6,8 +6,8 @@ mod definitions;
 
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
-use shakedown_checkers::advice::Advice;
 use shakedown_checkers::causal;
+use shakedown_checkers::file::internal::Advice;
 use shakedown_checkers::history::{Event, EventType, HistoryBuilder, Process};
 use shakedown_checkers::{Budget, History, Level, ModelName, OperationId, Value, Verdict, linearizability};
 
