@@ -3,6 +3,7 @@
 mod cargo;
 mod change;
 mod flags;
+mod lock;
 mod settings;
 
 use std::path::{Path, PathBuf};
@@ -35,14 +36,15 @@ pub(crate) struct InitArguments {
 
 pub(crate) fn init(arguments: &InitArguments) -> Result<Status, CliError> {
     let package = locate_manifest(&arguments.directory, &[])?;
-    let changes = prepare(arguments, &package)?;
+    let workspace = locate_manifest(&arguments.directory, &["--workspace"])?;
+    let changes = prepare(arguments, &package, &workspace)?;
     warn_of_obstacles(&package)?;
     changes.iter().flat_map(Change::lines).for_each(print_line);
     if arguments.dry_run {
         print("Nothing was written, because of --dry-run. So cargo was not asked if these changes fit the project.");
         return Ok(Status::Held);
     }
-    write_or_undo(&changes, &package.with_file_name(""))?;
+    write_or_undo(&changes, &package, &workspace)?;
 
     let directory = arguments.directory.display().to_string();
     let enter = if directory == "." { String::new() } else { format!("cd {} && ", quoted(&directory)) };
@@ -51,16 +53,14 @@ pub(crate) fn init(arguments: &InitArguments) -> Result<Status, CliError> {
 }
 
 /// Writes nothing, so that a mistake in one file leaves all of them as they were.
-fn prepare(arguments: &InitArguments, package: &Path) -> Result<Vec<Change>, CliError> {
-    let workspace = locate_manifest(&arguments.directory, &["--workspace"])?;
-
+fn prepare(arguments: &InitArguments, package: &Path, workspace: &Path) -> Result<Vec<Change>, CliError> {
     let mut changes = vec![Change::edit(package, &|manifest| {
-        settings::add_dependencies(manifest, &|| dependency(arguments, &workspace))?;
+        settings::add_dependencies(manifest, &|| dependency(arguments, workspace))?;
         settings::declare_test(manifest)?;
         if package == workspace { settings::add_profile(manifest) } else { Ok(()) }
     })?];
     if package != workspace {
-        changes.push(Change::edit(&workspace, &settings::add_profile)?);
+        changes.push(Change::edit(workspace, &settings::add_profile)?);
     }
 
     changes.push(flags::change(&workspace.with_file_name(""))?);
@@ -82,23 +82,26 @@ fn warn_of_obstacles(package: &Path) -> Result<(), CliError> {
 }
 
 /// Only cargo can say if the changed files fit the rest of the project.
-fn write_or_undo(changes: &[Change], directory: &Path) -> Result<(), CliError> {
+fn write_or_undo(changes: &[Change], package: &Path, workspace: &Path) -> Result<(), CliError> {
     let mut written = Vec::new();
     let writing = changes.iter().try_for_each(|change| change.write().map(|()| written.push(change)));
-    let Err(CliError(error)) = writing.and_then(|()| review(directory)) else { return Ok(()) };
+    let Err(CliError(error)) = writing.and_then(|()| review(package, workspace)) else { return Ok(()) };
 
     error.lines().for_each(warn);
     written.into_iter().try_for_each(Change::undo)?;
     Err("these changes do not fit the project, so they were undone".into())
 }
 
-fn review(directory: &Path) -> Result<(), CliError> {
-    flags::warn_if_unused(directory)?;
+fn review(package: &Path, workspace: &Path) -> Result<(), CliError> {
+    flags::warn_if_unused(&package.with_file_name(""))?;
 
-    match cargo::moving_crates(directory) {
-        Ok(moves) if moves.is_empty() => {}
-        Ok(moves) => warn(format_args!("note: the first build will move these locked crates: {}", moves.join(", "))),
-        Err(error) if error.0.contains("failed to select a version") => return Err(error),
+    match lock::update(package, workspace) {
+        Ok(moved) if moved.is_empty() => {}
+        Ok(moved) => warn(format_args!("note: cargo has moved these crates in Cargo.lock: {}", moved.join(", "))),
+        Err(error) if lock::is_conflict(&error) => {
+            let advice = "note: if Cargo.toml allows a version that fits, run `cargo update`, and then `init` again";
+            return Err(CliError(format!("{}\n{advice}", error.0)));
+        }
         Err(CliError(error)) => {
             warn("warning: the changes stay, although cargo can't resolve the dependencies at present:");
             error.lines().for_each(warn);
@@ -117,7 +120,7 @@ fn locate_manifest(directory: &Path, options: &[&str]) -> Result<PathBuf, CliErr
     }
 
     match cargo::run(&directory, &[&["locate-project", "--message-format=plain"], options].concat()) {
-        Ok(printed) => Ok(printed.answer.trim_end().into()),
+        Ok(manifest) => Ok(manifest.trim_end().into()),
         Err(CliError(error)) => {
             error.lines().for_each(warn);
             Err("cargo can't read this project, so nothing was changed".into())

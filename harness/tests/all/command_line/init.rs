@@ -126,3 +126,81 @@ fn cargo_still_reads_a_project_with_unusual_settings() {
     assert!(text(&output.stdout).contains(r#""name":"rand""#), "{}", text(&output.stderr));
     assert!(read(&project, "shop/.cargo/config.toml").contains("-g --cfg tokio_unstable"));
 }
+
+/// Projects with an old lock file. A folder replaces crates.io, and a repository replaces Shakedown.
+#[cfg(unix)]
+mod old_lock {
+    use std::process::Output;
+
+    use super::*;
+
+    const CONFIG: &str = "source.crates-io.replace-with = 'local'\nsource.local.directory = 'crates'\n";
+    const LIBRARY: &str = "[package]\nname = 'shakedown'\n[features]\nawaits = []\n[dependencies]\ntokio = '1.1'\n";
+
+    fn publish(root: &Path, name: &str, version: &str) {
+        let folder = root.join(format!("crates/{name}-{version}"));
+        fs::create_dir_all(folder.join("src")).unwrap();
+        fs::write(folder.join("src/lib.rs"), "").unwrap();
+        fs::write(folder.join("Cargo.toml"), format!("[package]\nname = '{name}'\nversion = '{version}'\n")).unwrap();
+        fs::write(folder.join(".cargo-checksum.json"), r#"{"files":{}}"#).unwrap();
+    }
+
+    fn run(root: &Path, folder: &str, program: &str, arguments: &[&str]) -> Output {
+        let mut command = Command::new(program);
+        command.env("CARGO_HOME", root.join(".cargo")).env("GIT_CONFIG_GLOBAL", "/dev/null");
+        command.args(arguments).current_dir(root.join(folder)).output().unwrap()
+    }
+
+    fn succeed(root: &Path, folder: &str, program: &str, arguments: &[&str]) {
+        let output = run(root, folder, program, arguments);
+        assert!(output.status.success(), "{}", text(&output.stderr));
+    }
+
+    /// Locks serde and tokio at 1.0.0, publishes 1.1.0 of both, and runs `init` with a library that needs the new tokio.
+    fn init_with_tokio(requirement: &str) -> (tempfile::TempDir, Output) {
+        let project = project(&[
+            (".cargo/config.toml", CONFIG),
+            ("library/Cargo.toml", LIBRARY),
+            ("library/src/lib.rs", ""),
+            ("shop/Cargo.toml", &format!("{PACKAGE}[dependencies]\nserde = '1'\ntokio = '{requirement}'\n")),
+            ("shop/src/lib.rs", ""),
+        ]);
+        let root = project.path();
+
+        for name in ["cpu-time", "serde", "tokio"] {
+            publish(root, name, "1.0.0");
+        }
+        succeed(root, "shop", "cargo", &["update"]);
+        publish(root, "serde", "1.1.0");
+        publish(root, "tokio", "1.1.0");
+
+        succeed(root, "library", "git", &["init"]);
+        succeed(root, "library", "git", &["add", "."]);
+        succeed(root, "library", "git", &["-c", "user.name=a", "-c", "user.email=a@example.com", "commit", "-m", "a"]);
+
+        let url = format!("file://{}/library", root.display());
+        let output = run(root, "shop", env!("CARGO_BIN_EXE_shakedown"), &["init", "--git", &url]);
+        (project, output)
+    }
+
+    #[test]
+    fn only_the_crates_in_conflict_move() {
+        let (project, output) = init_with_tokio("1");
+        let said = text(&output.stderr);
+        assert!(output.status.success() && said.contains("these crates in Cargo.lock: tokio\n"), "{said}");
+
+        assert!(read(&project, "shop/Cargo.lock").contains("name = \"serde\"\nversion = \"1.0.0\""));
+        assert!(!read(&project, "shop/Cargo.toml").contains("cpu-time"));
+        succeed(project.path(), "shop", "cargo", &["update", "--workspace", "--locked"]);
+    }
+
+    #[test]
+    fn a_conflict_that_remains_is_undone() {
+        let (project, output) = init_with_tokio("=1.0.0");
+        let said = text(&output.stderr);
+        assert!(output.status.code() == Some(2) && said.contains("run `cargo update`"), "{said}");
+
+        assert!(read(&project, "shop/Cargo.toml").ends_with("tokio = '=1.0.0'\n"));
+        succeed(project.path(), "shop", "cargo", &["update", "--workspace", "--locked"]);
+    }
+}

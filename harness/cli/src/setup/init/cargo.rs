@@ -8,8 +8,8 @@ use serde_json::Value as Json;
 
 use crate::output::CliError;
 
-/// Runs cargo in a directory. Returns its two outputs, or its error message.
-pub(super) fn run(directory: &Path, arguments: &[&str]) -> Result<Printed, CliError> {
+/// Runs cargo in a directory. Returns its output, or its error message.
+pub(super) fn run(directory: &Path, arguments: &[&str]) -> Result<String, CliError> {
     let output = Command::new("cargo")
         .arg("--color=never")
         .args(arguments)
@@ -18,16 +18,7 @@ pub(super) fn run(directory: &Path, arguments: &[&str]) -> Result<Printed, CliEr
         .map_err(|error| format!("cargo: {error}. Install Rust from https://rustup.rs"))?;
 
     let [answer, messages] = [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
-    if output.status.success() {
-        Ok(Printed { answer, messages })
-    } else {
-        Err(CliError(messages.trim_end().to_owned()))
-    }
-}
-
-pub(super) struct Printed {
-    pub answer: String,
-    pub messages: String,
+    if output.status.success() { Ok(answer) } else { Err(CliError(messages.trim_end().to_owned())) }
 }
 
 /// The conditions of `--cfg` that a build in this directory lacks. Cargo evaluates them for the dependencies of a probe.
@@ -45,29 +36,21 @@ pub(super) fn missing_conditions<'c>(directory: &Path, conditions: &[&'c str]) -
     fs::write(&file, manifest)?;
 
     let tree = run(directory, &["tree", "--offline", "--prefix=none", "--manifest-path", &file.to_string_lossy()])?;
-    let holds = |condition: &str| tree.answer.lines().any(|line| line.split(' ').next() == Some(condition));
+    let holds = |condition: &str| tree.lines().any(|line| line.split(' ').next() == Some(condition));
     Ok(conditions.iter().copied().filter(|condition| !holds(condition)).collect())
-}
-
-/// The locked crates that the next build would replace, such as `tokio v1.40.0 -> v1.55.1`. It changes no file.
-pub(super) fn moving_crates(directory: &Path) -> Result<Vec<String>, CliError> {
-    let plan = run(directory, &["update", "--workspace", "--dry-run"])?;
-    let changes = plan.messages.lines().filter_map(|line| line.trim().split_once(' '));
-    let moves = changes.filter(|(verb, rest)| ["Updating", "Downgrading"].contains(verb) && rest.contains(" -> "));
-    Ok(moves.map(|(_, rest)| rest.split(" (").next().unwrap_or(rest).to_owned()).collect())
 }
 
 /// The version of the toolchain that builds in this directory, if it is older than `needed`.
 pub(super) fn older_toolchain(directory: &Path, needed: &str) -> Result<Option<String>, CliError> {
     let numbers = |version: &str| Vec::from_iter(version.split(['.', '-']).map_while(|part| part.parse::<u32>().ok()));
-    let answer = run(directory, &["--version"])?.answer;
+    let answer = run(directory, &["--version"])?;
     Ok(answer.split(' ').nth(1).filter(|version| numbers(version) < numbers(needed)).map(str::to_owned))
 }
 
 /// True if a test can use the code of the package with this manifest.
 pub(super) fn has_library(manifest: &Path) -> Result<bool, CliError> {
     let metadata = run(&manifest.with_file_name(""), &["metadata", "--no-deps", "--format-version=1"])?;
-    let metadata: Json = serde_json::from_str(&metadata.answer)?;
+    let metadata: Json = serde_json::from_str(&metadata)?;
 
     let packages = items(&metadata["packages"]);
     let own = packages.filter(|package| package["manifest_path"].as_str().map(Path::new) == Some(manifest));

@@ -44,7 +44,7 @@ pub(super) fn add_dependencies(
 }
 
 /// Cargo demands one name and one source for a library in all tables, so an existing entry is the pattern.
-fn add_dependency(
+pub(super) fn add_dependency(
     manifest: &mut DocumentMut,
     library: &str,
     new: &dyn Fn() -> Result<Value, CliError>,
