@@ -10,7 +10,7 @@ pub use crate::{
         Causal, Eventual, Linearizable, ReadCommitted, Sequential, Serializable, SnapshotIsolation, StrictSerializable,
     },
     Recovers, Regions, Rollout, Rule, Schedules, Test,
-    kv::Kv,
+    kv::{Kv, KvOperation},
     requests::Requests,
     system::{
         Address, Client, Command, Failure, FaultName, Invariant, Node, Observation, Properties, Recovery, System,

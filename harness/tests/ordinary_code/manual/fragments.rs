@@ -48,6 +48,36 @@ impl<W: Workload> Invoke<W> for Nobody {
     }
 }
 
+struct Connection;
+
+impl Connection {
+    async fn get(&self, _: u32) -> io::Result<Option<i64>> {
+        std::future::pending().await
+    }
+
+    async fn put(&self, _: u32, _: i64) -> io::Result<()> {
+        std::future::pending().await
+    }
+
+    async fn swap(&self, _: u32, _: Option<i64>, _: i64) -> io::Result<bool> {
+        std::future::pending().await
+    }
+}
+
+impl Invoke<Kv> for Connection {
+    async fn invoke(&mut self, operation: &KvOperation) -> Outcome<Option<i64>> {
+        let answer = match *operation {
+            KvOperation::Read { key } => self.get(key).await,
+            KvOperation::Write { key, value } => self.put(key, value).await.map(|()| None),
+            KvOperation::Cas { key, expected, new } => match self.swap(key, expected, new).await {
+                Ok(false) => return Outcome::Fail("the key has another value".to_owned()),
+                swapped => swapped.map(|_| None),
+            },
+        };
+        answer.map_or_else(|error| Outcome::Info(error.to_string()), Outcome::Ok)
+    }
+}
+
 fn sales() -> Kv {
     Kv::default()
 }
