@@ -45,8 +45,19 @@ pub struct Effort {
     pub runs: usize,
     /// Number of parallel runs.
     pub threads: usize,
+    /// Also limits what the runs cost. Runs of programs have a limit that follows from `runs` instead.
+    pub work: Option<WorkLimit>,
     /// Stops the search when it becomes true.
     pub interrupted: Option<&'static AtomicBool>,
+}
+
+/// The work that shrinking and explaining a failure may take together.
+#[derive(Clone, Copy, Debug)]
+pub struct WorkLimit {
+    /// A multiple of the work of the failing run.
+    pub failing_runs: u64,
+    /// The limit for cheap runs, in units of one message.
+    pub least: u64,
 }
 
 impl Effort {

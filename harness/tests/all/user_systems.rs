@@ -5,6 +5,7 @@ mod custom_workloads;
 pub mod files;
 mod service_mistakes;
 mod shared_runtime;
+mod shrinking;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -268,7 +268,7 @@ fn look_for(
     let shrunk_plan = to_shrink.and_then(|record| {
         let pairing = pairing_of(record)?;
         let judged = pairing.run(pairing.draw(scenario, record.seed).ok()?).ok()?;
-        let shrunk = shrink(pairing, judged, Effort { runs: 1_500, threads, interrupted: None })?;
+        let shrunk = shrink(pairing, judged, Effort { runs: 1_500, threads, work: None, interrupted: None })?;
         Some(shrunk.plan)
     });
 

@@ -561,7 +561,8 @@ fn shrink_failures(
 
         let activity = Activity::reducing(&failing.plan_as_run());
         let effort = Effort { interrupted: Some(&INTERRUPTED), ..kept::effort(threads) };
-        let Some(mut shrunk) = shrink_and_report(&pairing, failing, effort, &|left| activity.left(left)) else {
+        let shrunk = shrink_and_report(&pairing, failing, effort, &|state| activity.left(state.plan.operations()));
+        let Some(mut shrunk) = shrunk else {
             drop(activity);
             warn(format_args!("note: {} was not shrunk, because its failure did not repeat", record.run));
             continue;

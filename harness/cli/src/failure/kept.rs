@@ -26,7 +26,7 @@ pub(crate) const RESULTS: &str = "kept-results.json";
 const SMALLER_PLANS: usize = 1_500;
 
 pub(crate) fn effort(threads: usize) -> Effort {
-    Effort { runs: SMALLER_PLANS, threads, interrupted: None }
+    Effort { runs: SMALLER_PLANS, threads, work: None, interrupted: None }
 }
 
 /// The content of a folder, without the failures of tests.

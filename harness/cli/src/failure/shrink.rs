@@ -57,7 +57,7 @@ pub(crate) fn run(arguments: &ShrinkArguments, json: bool) -> Result<Status, Cli
     });
 
     let threads = arguments.jobs.map_or_else(|| pairing.reproducer().usual_jobs(), |jobs| jobs as usize);
-    let effort = Effort { runs: arguments.runs as usize, threads, interrupted: Some(&INTERRUPTED) };
+    let effort = Effort { runs: arguments.runs as usize, threads, work: None, interrupted: Some(&INTERRUPTED) };
     let repetitions = Repetitions::new(arguments.times as usize, &real::print_progress);
 
     let activity = LazyCell::new(|| Activity::reducing(&plan));

@@ -86,6 +86,19 @@ pub fn run(pairing: &dyn Pairing, failing: &JudgedRun, traffic: &Traffic, thread
     }
 }
 
+/// The most runs that [`run`] may make.
+pub(crate) fn most_runs(failing: &JudgedRun) -> usize {
+    let timings = counted_timings(failing) as usize;
+    let of_faults = 2 * failing.plan.faults.len() * (1 + timings);
+    let other_changes = 1 + TIMINGS as usize + OPERATIONS;
+    // The nearest pass is recorded with and without logs.
+    timings + of_faults + other_changes + 2
+}
+
+fn counted_timings(failing: &JudgedRun) -> u64 {
+    if is_small(failing) { COUNTED_TIMINGS } else { TIMINGS_OF_A_LARGE_PLAN }
+}
+
 fn is_long(run: &JudgedRun) -> bool {
     run.record.messages.sent > MESSAGES_OF_A_LONG_RUN
 }
@@ -111,8 +124,7 @@ impl Bench<'_> {
 
     /// Also prefers the failing timings for the causes, since a pass says most under those.
     fn count_timings(&mut self, plan: &Plan) -> Timings {
-        let count = if is_small(self.failing) { COUNTED_TIMINGS } else { TIMINGS_OF_A_LARGE_PLAN };
-        let all = Vec::from_iter(1..=count);
+        let all = Vec::from_iter(1..=counted_timings(self.failing));
         let mut runs = parallel::map_until(self.threads, &all, |nth| (*nth, self.fails(plan, *nth)), |_| false);
         runs.shared_sort_by_key(|(_, fails)| !fails);
 

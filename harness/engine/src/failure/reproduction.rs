@@ -48,7 +48,7 @@ impl Reproducer for Exact {
         let original = Box::new(judged.record.clone());
 
         progress(judged.plan.operations());
-        Ok(match shrink_and_report(pairing, judged, effort, progress) {
+        Ok(match shrink_and_report(pairing, judged, effort, &|state| progress(state.plan.operations())) {
             Some(run) => Reduction::Reduced { run: Box::new(run), original },
             None => Reduction::NoFailure(original),
         })

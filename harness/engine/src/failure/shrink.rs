@@ -9,7 +9,8 @@
 //!     ──► search again with fewer kinds of fault ──► yields and split writes
 //! ```
 //!
-//! The runs of simulated programs are too dear for that order; `programs.rs` has theirs.
+//! The runs of simulated programs are too dear for that order; `programs.rs` has theirs. Other costly runs first lose
+//! their ending and their idle time. `meter.rs` limits the work of both.
 //!
 //! Removing a part does not change the rest: every fault has its own seed and time, and an operation keeps the time at
 //! which it was invoked in the last failing run. A smaller plan is accepted if it fails in the same way. Candidates run
@@ -24,6 +25,7 @@ mod choices;
 mod cuts;
 mod failure;
 mod fixing;
+mod meter;
 mod probe;
 mod programs;
 mod simpler;
@@ -47,6 +49,7 @@ use shakedown_simulator::run::runner::MILLISECOND;
 pub(crate) use cuts::{until, without_operation};
 pub use failure::Failure;
 pub(crate) use failure::Symptom;
+use meter::Meter;
 pub(crate) use simpler::milder;
 
 /// Shrinks the plan of a failing run. Returns the run of the smallest plan that fails in the same way, or nothing if
@@ -55,12 +58,22 @@ pub fn shrink(pairing: &dyn Pairing, failing: JudgedRun, effort: Effort) -> Opti
     shrink_and_report(pairing, failing, effort, &|_| {})
 }
 
-/// Like [`shrink`], but periodically calls `report` with the number of remaining operations.
+/// The state of a search.
+#[derive(Clone, Copy)]
+pub struct Shrinking<'a> {
+    /// The failing plan that the search is cutting. It may have less time to recover than the original, and it may be
+    /// larger than an earlier one.
+    pub plan: &'a Plan,
+    /// The used share of the search's work. At 100, the search ends.
+    pub percent: u64,
+}
+
+/// Like [`shrink`], but calls `report` after each step.
 pub fn shrink_and_report(
     pairing: &dyn Pairing,
     failing: JudgedRun,
     effort: Effort,
-    report: &dyn Fn(usize),
+    report: &dyn Fn(Shrinking<'_>),
 ) -> Option<JudgedRun> {
     if failing.plan.probe().is_some() {
         return probe::shrink(pairing, &failing, effort);
@@ -70,20 +83,23 @@ pub fn shrink_and_report(
     let whole = failing.plan_as_run();
     let faults = failing.record.applied_faults.clone();
     let original = Original::new(&failing.record);
+    let meter = Meter::new(&failing, effort);
 
     let attempt = |start: JudgedRun| {
-        let search = Search::run(pairing, start, effort, report)?;
+        let search = Search::run(pairing, start, effort, &meter, report)?;
+        search.report_state();
+        let is_cut_short = search.is_spent();
 
         let plan = Plan { name: reduced_name(&name), recovery_ms: whole.recovery_ms, ..search.best.plan.clone() };
-        let shrunk = pairing.run(plan.sealed()).ok()?;
+        let shrunk = run_metered(pairing, plan.sealed(), &meter)?;
         // It may pass with more time to recover, or because the system is not deterministic.
-        search.failure.is_in(&shrunk).then_some((search, shrunk))
+        search.failure.is_in(&shrunk).then_some((search, shrunk, is_cut_short))
     };
-    let (search, mut shrunk) =
-        with_short_recovery(pairing, &failing, &whole).and_then(attempt).or_else(|| attempt(failing))?;
+    let (search, mut shrunk, is_cut_short) =
+        with_short_recovery(pairing, &failing, &whole, &meter).and_then(attempt).or_else(|| attempt(failing))?;
 
     // The cuts of programs never try to do without an operation of the proof.
-    let is_finished = !search.is_spent() && !search.has_spare_parts && !shrunk.has_programs();
+    let is_finished = !is_cut_short && !search.has_spare_parts && !shrunk.has_programs();
     let needs = if shrunk.has_programs() { search.proven_needs() } else { Vec::new() };
     let Search { spent, failure, plan: left, best, .. } = search;
     let is_left = |fault: &FaultRecord| shrunk.plan.faults.iter().any(|left| left.id == fault.id);
@@ -91,8 +107,8 @@ pub fn shrink_and_report(
 
     // The last round tried to remove every single part. But the report may now lead with another anomaly.
     let reported = Failure::with_harm(&shrunk)?;
-    let is_minimal =
-        is_finished && (reported.includes(&failure) || needs_every_part(pairing, &shrunk, &reported, effort.threads));
+    let is_minimal = is_finished
+        && (reported.includes(&failure) || needs_every_part(pairing, &shrunk, &reported, effort.threads, &meter));
     shrunk.record.shrunk = Some(ShrunkRecord {
         from: name,
         operations: [whole.operations(), left.operations()],
@@ -107,13 +123,21 @@ pub fn shrink_and_report(
         finish_programs(pairing, &mut shrunk, &best, needs, effort);
     } else {
         shrunk.record.marks.probes = left.probes().len();
-        match effort.is_interrupted() {
-            true => shrunk.explain(),
-            false => explain::investigate(pairing, &mut shrunk, effort.threads),
+        if effort.is_interrupted() {
+            shrunk.explain();
+        } else if meter.try_book(experiments::most_runs(&shrunk), &shrunk) {
+            explain::investigate(pairing, &mut shrunk, effort.threads);
+        } else {
+            explain::tell_story(pairing, &mut shrunk);
         }
     }
     shrunk.set_original(Some(original));
     Some(shrunk)
+}
+
+/// Runs a plan that is no candidate of the search.
+fn run_metered(pairing: &dyn Pairing, plan: Plan, meter: &Meter) -> Option<JudgedRun> {
+    pairing.run(plan).ok().inspect(|run| meter.add(work_of(run)))
 }
 
 /// Adds what other runs have proven, and verifies that the result repeats. `best` is the search's run of it.
@@ -138,7 +162,7 @@ fn finish_programs(
 
 /// The same failure with less time to recover. A harsh run that never recovers waits for minutes, and so would each of
 /// its smaller plans.
-fn with_short_recovery(pairing: &dyn Pairing, failing: &JudgedRun, plan: &Plan) -> Option<JudgedRun> {
+fn with_short_recovery(pairing: &dyn Pairing, failing: &JudgedRun, plan: &Plan, meter: &Meter) -> Option<JudgedRun> {
     const RECOVERY_MS: u64 = 2_500;
 
     let Phases { healed, ended, .. } = failing.record.phases;
@@ -148,12 +172,12 @@ fn with_short_recovery(pairing: &dyn Pairing, failing: &JudgedRun, plan: &Plan) 
         return None;
     }
 
-    let run = pairing.run(Plan { recovery_ms: RECOVERY_MS, ..plan.clone() }).ok()?;
+    let run = run_metered(pairing, Plan { recovery_ms: RECOVERY_MS, ..plan.clone() }, meter)?;
     (Failure::with_harm(&run) == Failure::with_harm(failing)).then_some(run)
 }
 
-/// True if removing any single fault or operation makes the failure disappear.
-fn needs_every_part(pairing: &dyn Pairing, run: &JudgedRun, failure: &Failure, threads: usize) -> bool {
+/// True if removing any single fault or operation makes the failure disappear. False if the work for that is lacking.
+fn needs_every_part(pairing: &dyn Pairing, run: &JudgedRun, failure: &Failure, threads: usize, meter: &Meter) -> bool {
     let faults = run.plan.faults.iter().map(|fault| Change::Without { fault: fault.id });
     let operations = invocations(run).into_iter().flatten();
     let operations = operations.map(|invoked| Change::WithoutOperation { operation: invoked.index });
@@ -163,10 +187,10 @@ fn needs_every_part(pairing: &dyn Pairing, run: &JudgedRun, failure: &Failure, t
             .and_then(|plan| pairing.run(plan).ok())
             .is_some_and(|smaller| failure.is_kept_by(&smaller, run))
     };
-    !parallel::map_until(threads, &changes, fails, |fails| *fails).contains(&true)
+    meter.try_book(changes.len(), run) && !parallel::map_until(threads, &changes, fails, |fails| *fails).contains(&true)
 }
 
-/// The limits of one attempt.
+/// The limits of one attempt, within those of the [`Meter`].
 #[derive(Clone, Copy)]
 struct Budget {
     /// The limit of [`Search::spent`].
@@ -188,7 +212,8 @@ impl Budget {
 struct Search<'a> {
     pairing: &'a dyn Pairing,
     effort: Effort,
-    report: &'a dyn Fn(usize),
+    meter: &'a Meter,
+    report: &'a dyn Fn(Shrinking<'_>),
     failure: Failure,
     /// Number of message latencies to try for each smaller plan.
     timings: usize,
@@ -214,7 +239,8 @@ impl<'a> Search<'a> {
         pairing: &'a dyn Pairing,
         failing: JudgedRun,
         effort: Effort,
-        report: &'a dyn Fn(usize),
+        meter: &'a Meter,
+        report: &'a dyn Fn(Shrinking<'_>),
     ) -> Option<Search<'a>> {
         let failure = Failure::with_harm(&failing)?;
         let inside = failure.without_harm();
@@ -229,6 +255,7 @@ impl<'a> Search<'a> {
         let mut search = Search {
             pairing,
             effort,
+            meter,
             report,
             failure,
             timings: 1,
@@ -246,6 +273,10 @@ impl<'a> Search<'a> {
             search.budget = Budget::for_programs(effort.runs);
             search.reduce_programs();
             return Some(search);
+        }
+        if meter.is_tight && !pairing.has_open_load() {
+            search.cut_aftermath();
+            search.cut_long_gaps();
         }
         search.reduce(quiet_ms);
 
@@ -304,7 +335,7 @@ impl<'a> Search<'a> {
     /// Some parts of the plan may affect only the final reads. These also delay the probes, which a failure may need.
     fn restore_final_reads(&mut self, quiet_ms: u64) {
         if self.plan.quiet_ms != quiet_ms
-            && let Ok(run) = self.pairing.run(Plan { quiet_ms, ..self.plan.clone() })
+            && let Some(run) = run_metered(self.pairing, Plan { quiet_ms, ..self.plan.clone() }, self.meter)
             && self.failure.is_in(&run)
         {
             self.accept(run);
@@ -359,7 +390,12 @@ impl<'a> Search<'a> {
 
     fn is_spent(&self) -> bool {
         let Budget { runs, simulated_ms, work, .. } = self.budget;
-        self.spent >= runs || simulated_ms == 0 || self.work >= work || self.effort.is_interrupted()
+        let is_attempt_over = self.spent >= runs || simulated_ms == 0 || self.work >= work;
+        is_attempt_over || self.meter.left() == 0 || self.effort.is_interrupted()
+    }
+
+    fn report_state(&self) {
+        (self.report)(Shrinking { plan: &self.plan, percent: self.meter.percent() });
     }
 
     /// Runs the candidates and accepts the first one in order that fails in the same way. Returns its position.
@@ -377,11 +413,13 @@ impl<'a> Search<'a> {
         let attempts = self.attempt_until_failure(&Vec::from_iter(fresh.iter().map(|at| &candidates[*at])));
         let mut taken = None;
         for (at, attempt) in fresh.iter().zip(attempts) {
-            if self.best.has_programs() && self.is_spent() {
+            // A single thread would not have made the later attempts.
+            if self.meter.left() == 0 {
                 break;
             }
             self.spent += 1;
             self.work += attempt.work;
+            self.meter.add(attempt.work);
             self.budget.simulated_ms = self.budget.simulated_ms.saturating_sub(attempt.took_ms);
             self.passed.extend(attempt.has_passed.then(|| hashes[*at].clone()));
 
@@ -394,22 +432,22 @@ impl<'a> Search<'a> {
                 None => _ = self.tried.insert(hashes[*at].clone()),
             }
         }
-        (self.report)(self.plan.operations());
+        self.report_state();
         taken
     }
 
     fn attempt_until_failure(&self, plans: &[&Plan]) -> Vec<Attempt> {
-        let Search { pairing, failure, best, effort, .. } = self;
+        let Search { pairing, failure, best, effort, meter, .. } = self;
         let run = |plan: &&Plan| Attempt::new(pairing.run((*plan).clone()).ok(), best, failure);
 
-        // A run of programs may use up much of the budget, so few start at once.
-        let at_once = if best.has_programs() { effort.threads } else { plans.len() };
+        // A run may use up much of the work that is left. One of programs also delays an interrupt.
+        let at_once = if best.has_programs() { effort.threads } else { effort.threads.max(meter.runs_left(best)) };
         let mut attempts = Vec::new();
         for batch in plans.chunks(at_once.max(1)) {
             attempts.extend(parallel::map_until(effort.threads, batch, run, Attempt::has_failed));
 
-            let work = self.work + attempts.iter().map(|attempt| attempt.work).sum::<u64>();
-            if attempts.iter().any(Attempt::has_failed) || work >= self.budget.work || effort.is_interrupted() {
+            let work: u64 = attempts.iter().map(|attempt| attempt.work).sum();
+            if attempts.iter().any(Attempt::has_failed) || work >= meter.left() || effort.is_interrupted() {
                 break;
             }
         }

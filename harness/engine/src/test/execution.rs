@@ -22,7 +22,7 @@ use crate::campaign::determinism::Recorded;
 use crate::campaign::{Campaign, Job};
 use crate::catalogue::{JudgedRun, MISSING_FLAG, Pairing};
 use crate::failure::shrink::shrink;
-use crate::reproduce::Effort;
+use crate::reproduce::{Effort, WorkLimit};
 
 /// A run's directory, or a `plan.json`: runs this plan instead of the test's seeds.
 pub(crate) const REPLAY: &str = shakedown_results::record::replay::REPLAY_VARIABLE;
@@ -31,7 +31,10 @@ pub(crate) const KEEP: &str = shakedown_results::record::replay::KEEP_VARIABLE;
 /// Selects the test to replay, from 1, when one function runs several.
 pub(crate) const CALL: &str = "SHAKEDOWN_CALL";
 
-/// Number of smaller plans to try before a failure is reported.
+/// With the runs that verify a failure and record its diagram, a report costs at most about 30 failing runs. A cheap
+/// failure gets about eight CPU seconds of an optimised build.
+const WORK: WorkLimit = WorkLimit { failing_runs: 24, least: 320_000 };
+/// The most smaller plans to try before a failure is reported.
 const SMALLER_PLANS: usize = 1_500;
 /// The same limit under an open load. The load itself causes the failure, so few of its thousands of requests can be
 /// removed.
@@ -104,7 +107,7 @@ impl ErasedTest<'_> {
 
     pub(crate) fn effort(&self) -> Effort {
         let runs = if self.pairing.has_open_load() { SMALLER_PLANS_UNDER_LOAD } else { SMALLER_PLANS };
-        Effort { runs, threads: self.threads(), interrupted: None }
+        Effort { runs, threads: self.threads(), work: Some(WORK), interrupted: None }
     }
 
     fn try_seeds(&self, seeds: &[u64], limit: Option<Duration>) -> Result<Summary, TestFailure> {

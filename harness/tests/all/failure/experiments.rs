@@ -140,7 +140,8 @@ fn a_power_loss_is_blamed_only_if_a_kill_passes() {
     fault.fault = shakedown_simulator::faults::FaultKind::PowerLoss(shakedown_simulator::faults::PowerLoss { nodes });
     let (failing, explanation) = investigated(&*pairing, plan, 1);
     assert!(explanation.experiments.iter().any(|one| is_kill(&one.change) && one.result == Trial::Failed));
-    let shrunk = shrink(&*pairing, failing, Effort { runs: 200, threads: 2, interrupted: None }).expect("it fails");
+    let shrunk =
+        shrink(&*pairing, failing, Effort { runs: 200, threads: 2, work: None, interrupted: None }).expect("it fails");
     assert!(shrunk.plan.faults.iter().all(|fault| fault.kind().name() != "power-loss"), "{:?}", shrunk.plan.faults);
 }
 
@@ -167,7 +168,8 @@ fn a_later_fault_begins_although_the_change_lets_the_clients_finish_sooner() {
 fn reduction_keeps_the_harm_that_clients_saw() {
     let (pairing, plan) = plan_of("locks-freed-at-vote");
     let failing = pairing.run(plan).expect("the plan is valid");
-    let shrunk = shrink(&*pairing, failing, Effort { runs: 60, threads: 2, interrupted: None }).expect("it fails");
+    let shrunk =
+        shrink(&*pairing, failing, Effort { runs: 60, threads: 2, work: None, interrupted: None }).expect("it fails");
     let claimed = shrunk.record.anomalies.iter().filter(|anomaly| anomaly.claimed);
     let has_operations: Vec<bool> = claimed.map(|anomaly| !anomaly.operations.is_empty()).collect();
     assert!(has_operations.contains(&true) && has_operations.contains(&false), "{:?}", shrunk.record.anomalies);

@@ -23,7 +23,7 @@ fn shrinking_gives_the_same_minimal_plan_with_any_number_of_threads() {
     let seed = (0..100).find(|seed| failing(*seed).is_some()).expect("the defect is found");
     let cut = |threads| {
         let judged = failing(seed).expect("it fails again");
-        shrink(&*kv, judged, Effort { runs: 1_000, threads, interrupted: None }).expect("it fails")
+        shrink(&*kv, judged, Effort { runs: 1_000, threads, work: None, interrupted: None }).expect("it fails")
     };
     let (one, two) = (cut(1), cut(2));
     assert!(one.plan == two.plan, "the result depends on the threads");
@@ -44,5 +44,5 @@ fn a_passing_run_is_not_shrunk() {
     let kv = serving("raft-kv", "kv");
     let scenario = Scenario { stop_ms: 1_000, ..Scenario::new("raft-kv", "log") };
     let judged = kv.run(kv.draw(&scenario, 1).expect("the plan is valid")).expect("the plan is valid");
-    assert!(shrink(&*kv, judged, Effort { runs: 10, threads: 2, interrupted: None }).is_none());
+    assert!(shrink(&*kv, judged, Effort { runs: 10, threads: 2, work: None, interrupted: None }).is_none());
 }

@@ -217,7 +217,7 @@ fn a_plan_with_an_open_load_is_reduced() {
     let mut plan = deployed.draw(&scenario, 0).unwrap();
     plan.deployment.open_load = true;
     let failing = pairing.run(plan.sealed()).unwrap();
-    let shrunk = shrink(&*pairing, failing, Effort { runs: 500, threads: 1, interrupted: None }).unwrap();
+    let shrunk = shrink(&*pairing, failing, Effort { runs: 500, threads: 1, work: None, interrupted: None }).unwrap();
     assert_eq!(shrunk.record.verdict, VerdictWord::Invalid);
     assert!(shrunk.plan.deployment.open_load && shrunk.plan.operations() <= 2, "{:?}", shrunk.plan.clients);
 }

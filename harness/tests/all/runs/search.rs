@@ -105,7 +105,8 @@ fn a_reduction_turns_off_a_switch_that_the_failure_does_not_need() {
     plan.search = serde_json::from_value(json!({"tuning": ["large-tables", "zones"]})).expect("it is a search");
     let failing = pairing.run(plan).expect("the plan is valid");
 
-    let shrunk = shrink(&*pairing, failing, Effort { runs: 200, threads: 1, interrupted: None }).expect("it fails");
+    let shrunk =
+        shrink(&*pairing, failing, Effort { runs: 200, threads: 1, work: None, interrupted: None }).expect("it fails");
     assert_eq!(tuning_of(&shrunk.plan), Json::Null);
 }
 

@@ -126,7 +126,7 @@ pub(crate) fn reduce(trial: &Trial<'_>, run: &JudgedRun, guarantee: &str, runs: 
     let base = trial.pairing(&plan.workload.name)?;
     let counts = Counts::Planned(trial.grade(run, guarantee)?);
     let aimed = Aimed { trial, base, guarantee: [guarantee.to_owned()], counts };
-    let effort = shrink::Effort { runs, threads: 1, interrupted: None };
+    let effort = shrink::Effort { runs, threads: 1, work: None, interrupted: None };
     let reduced = shrink(&aimed, aimed.run(plan.clone()).ok()?, effort)?.plan;
     (base.has_open_load() || reduced.operations() <= MAX_OPERATIONS).then_some(reduced)
 }

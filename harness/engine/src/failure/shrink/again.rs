@@ -17,21 +17,23 @@ use crate::failure::variants::{has_free_order, shifted};
 impl Search<'_> {
     /// `whole` is the plan before the cuts. Each step gets a share of the work that these took.
     pub(crate) fn simplify_story(&mut self, whole: &Plan) {
-        if self.pairing.has_open_load() || self.effort.is_interrupted() {
+        if self.pairing.has_open_load() || self.meter.left() == 0 || self.effort.is_interrupted() {
             return;
         }
 
         let of_cuts = self.work;
+        // The last cuts, and those of the choices, need work too.
+        let reserve = self.meter.left() / 2;
         let budget = self.budget;
         let before = self.plan.clone();
         self.timings = 1;
 
-        self.allow(of_cuts / 2);
+        self.allow(of_cuts / 2, reserve);
         self.try_edit(|plan| plan.quiet_ms = 0);
         let mut passes = self.settle();
         while self.work < 2 * of_cuts
             && (passes > TOLERATED_PASSES || self.plan.faults.len() > 1)
-            && let Some(of_better) = self.try_another_story(whole, passes, of_cuts)
+            && let Some(of_better) = self.try_another_story(whole, passes, of_cuts, reserve)
         {
             passes = of_better;
         }
@@ -44,17 +46,17 @@ impl Search<'_> {
     }
 
     /// Keeps the better of the present plan and a new one, and returns its passes. `None` if no new one was found.
-    fn try_another_story(&mut self, whole: &Plan, passes: usize, of_cuts: u64) -> Option<usize> {
+    fn try_another_story(&mut self, whole: &Plan, passes: usize, of_cuts: u64, reserve: u64) -> Option<usize> {
         let first = self.best.clone();
-        self.allow(of_cuts / 3);
+        self.allow(of_cuts / 3, reserve);
         if !self.find_again(whole, passes <= TOLERATED_PASSES) {
             return None;
         }
 
-        self.allow(of_cuts);
+        self.allow(of_cuts, reserve);
         self.reduce_under_one_timing();
         let is_cut_short = self.is_spent();
-        self.allow(of_cuts / 3);
+        self.allow(of_cuts / 3, reserve);
         let now = self.settle();
 
         let is_larger = self.plan.faults.len() > first.plan.faults.len()
@@ -79,20 +81,30 @@ impl Search<'_> {
             }
         }
 
-        if self.plan != steady.plan && !self.is_large() && self.passes() > passes.saturating_add(TOLERATED_PASSES) {
+        if self.plan != steady.plan
+            && self.may_count_timings()
+            && self.passes() > passes.saturating_add(TOLERATED_PASSES)
+        {
             self.accept(steady);
             self.has_spare_parts = true;
         }
     }
 
-    fn allow(&mut self, work: u64) {
+    /// Gives the next step this work, or less if the meter would keep less than `reserve`.
+    fn allow(&mut self, work: u64, reserve: u64) {
+        let work = work.min(self.meter.left().saturating_sub(reserve));
         self.budget =
             Budget { runs: self.effort.runs, simulated_ms: u64::MAX, may_rise: false, work: self.work + work };
     }
 
-    /// Returns the number of timings under which the plan passes. Those of a large plan are not worth counting.
+    /// The timings of a large plan are not worth counting.
+    fn may_count_timings(&self) -> bool {
+        !self.is_large() && self.trials_left() > 0
+    }
+
+    /// Returns the number of timings under which the plan passes, or the largest number if they are not counted.
     fn settle(&mut self) -> usize {
-        if self.is_large() || self.effort.is_interrupted() {
+        if !self.may_count_timings() || self.effort.is_interrupted() {
             return usize::MAX;
         }
 

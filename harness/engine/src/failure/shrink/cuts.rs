@@ -4,17 +4,64 @@
 use std::collections::{BTreeSet, HashSet};
 
 use shakedown_simulator::faults::Tag;
-use shakedown_simulator::plan::edits::KeptStep;
+use shakedown_simulator::plan::edits::{KeptStep, close_gaps};
 use shakedown_simulator::plan::{ClientPlan, Fault, LASTING_MS, Onset, Plan};
 use shakedown_simulator::run::runner::MILLISECOND;
 
-use super::{Invoked, Search, TIMINGS, invocations, timings};
+use super::{Invoked, Search, TIMINGS, invocations, run_metered, timings};
 use crate::catalogue::JudgedRun;
 
 /// The minimum duration of a fault, in milliseconds.
 const SHORTEST_MS: u64 = 10;
+/// The time that stays of a long gap, in milliseconds. It outlasts the usual timeout of an election.
+const GAP_MS: u64 = 2_000;
 
 impl Search<'_> {
+    /// Removes the ending and all else that follows the failure, in one run. The single cuts would take four runs of the
+    /// whole load.
+    pub(crate) fn cut_aftermath(&mut self) {
+        let mut plan = self.plan.clone();
+        if let Some(at) = self.failure.complete_at(&self.best)
+            && at < self.best.record.phases.healed
+        {
+            plan = Plan { quiet_ms: 0, ..until(&self.best, at / MILLISECOND) };
+            plan.ending.probes = Some(Vec::new());
+        }
+
+        plan.ending.late_ms = 0;
+        plan.ending.repeats.clear();
+        self.take_first(vec![plan]);
+    }
+
+    /// Shortens the times in which no operation is open and no fault begins or ends, also within outages. The heartbeats
+    /// of a cluster make them costly.
+    pub(crate) fn cut_long_gaps(&mut self) {
+        let mut times = invocations(&self.best);
+        let mut busy = Vec::from_iter(times.iter().flatten().map(|invoked| invoked.at_ms..invoked.until_ms));
+        for fault in &self.best.record.applied_faults {
+            let edges = [fault.began, fault.ended].into_iter().flatten().map(|time| time / MILLISECOND);
+            busy.extend(edges.map(|at_ms| at_ms..at_ms));
+        }
+
+        let moved = close_gaps(busy, GAP_MS);
+        let healed_ms = self.best.record.phases.healed / MILLISECOND;
+        if moved(healed_ms) > healed_ms * 3 / 4 {
+            return;
+        }
+
+        for invoked in times.iter_mut().flatten() {
+            invoked.at_ms = moved(invoked.at_ms);
+            invoked.until_ms = moved(invoked.until_ms);
+        }
+        let begun_ms = moved(begun_ms(&self.best));
+        self.try_edit(|plan| {
+            keep_operations(plan, &times, begun_ms, |client, nth| nth < times[client].len());
+            plan.move_faults(&moved);
+            plan.stop_ms = moved(plan.stop_ms);
+            plan.search.triggers.iter_mut().for_each(|trigger| trigger.after_ms = moved(trigger.after_ms));
+        });
+    }
+
     /// Removes everything after the time of the failure, which cannot have caused it. Also skips the final reads until
     /// the last rounds.
     pub(crate) fn cut_after_failure(&mut self) {
@@ -181,7 +228,7 @@ impl Search<'_> {
         let mode = self.pairing.system().mode(&self.plan.system.mode);
         let stand_ins = mode.map_or(&[][..], |mode| &mode.properties.stand_ins);
 
-        loop {
+        while !self.is_spent() {
             let removable = removable_nodes(&self.plan, stand_ins);
             let mut candidates: Vec<Plan> =
                 removable.into_iter().map(|node| self.plan.edited(|plan| plan.remove_node(node))).collect();
@@ -208,7 +255,7 @@ impl Search<'_> {
 
     fn fails_calmly(&self, plan: &Plan, clients: Vec<ClientPlan>) -> bool {
         let calm = Plan { clients, ..plan.edited(Plan::remove_all_faults) };
-        self.pairing.run(calm).is_ok_and(|run| self.failure.is_in(&run))
+        run_metered(self.pairing, calm, self.meter).is_some_and(|run| self.failure.is_in(&run))
     }
 
     /// If no operation succeeded, the system may never have started. Such runs are slow, so one step tries to remove

@@ -6,7 +6,7 @@ use shakedown_simulator::run::runner::MILLISECOND;
 use shakedown_simulator::simulation::trace::tap::Depth;
 
 use super::cuts::{begun_ms, keep_operations};
-use super::{Search, TIMINGS, all_invocations, timings};
+use super::{Search, TIMINGS, all_invocations, timings, work_of};
 use crate::catalogue::JudgedRun;
 use crate::failure::capture;
 
@@ -80,6 +80,7 @@ impl Search<'_> {
         const FEW: usize = 4;
 
         let Ok(run) = capture::record(self.pairing, self.best.plan.clone(), Depth::Messages) else { return };
+        self.meter.add(work_of(&run));
         let hits = run.execution.hits;
         let with_rates = self.best.clone();
         if hits.len() > MAX_TRIED || !self.try_edit(|plan| plan.search.hits = hits) {

@@ -16,9 +16,8 @@ use super::candidates::{Candidates, Excerpt, meet};
 use super::cuts::until;
 use super::{Budget, Search, timings};
 
-/// The runs of a built-in system that one of programs counts as, and the steps that each of those may cost.
+/// The runs of a built-in system that one of programs counts as.
 const COST: usize = 10;
-const STEPS_PER_RUN: u64 = 1_000;
 /// The time that stays of a calm phase. It is enough for a restart, and for the command `leader`.
 const GAP_MS: u64 = 500;
 /// The most faults that are tied to their steps, and the occurrences of a step that are tried for each.
@@ -27,7 +26,7 @@ const TRIED_STEPS: u32 = 3;
 
 impl Budget {
     pub(super) fn for_programs(runs: usize) -> Budget {
-        Budget { runs: runs.div_ceil(COST), simulated_ms: u64::MAX, may_rise: false, work: runs as u64 * STEPS_PER_RUN }
+        Budget { runs: runs.div_ceil(COST), simulated_ms: u64::MAX, may_rise: false, work: u64::MAX }
     }
 }
 

@@ -70,12 +70,13 @@ impl Search<'_> {
         let mut proposals = slack::proposals(&self.best);
         // After a gain, the proposals that have had no turn come first.
         let mut turn = 0;
-        while best.passed.len() > TOLERATED_PASSES && !self.is_spent() {
+        while best.passed.len() > TOLERATED_PASSES && !self.is_spent() && self.trials_left() > 0 {
             if proposals.is_empty() {
                 proposals.extend((0..AT_ONCE).map(|nth| shifted(&self.plan, (self.spent + nth) as u64)));
             }
 
-            let batch: Vec<Plan> = proposals.drain(..proposals.len().min(AT_ONCE)).collect();
+            let at_once = AT_ONCE.min(self.trials_left());
+            let batch: Vec<Plan> = proposals.drain(..proposals.len().min(at_once)).collect();
             let tester = self.tester();
             let try_one = |plan: &Plan| tester.trial(plan, Some(&best));
             let mut trials = parallel::map_until(self.effort.threads, &batch, try_one, |trial| trial.beats(&best));
@@ -95,7 +96,14 @@ impl Search<'_> {
 
     /// The number of timings under which the plan passes.
     pub(crate) fn passes(&self) -> usize {
-        self.tester().trial(&self.plan, None).passed.len()
+        let trial = self.tester().trial(&self.plan, None);
+        self.meter.add(trial.work);
+        trial.passed.len()
+    }
+
+    /// The number of plans that the search can still afford to run under all timings.
+    pub(crate) fn trials_left(&self) -> usize {
+        self.meter.runs_left(&self.best) / TIMINGS as usize
     }
 
     fn tester(&self) -> Tester<'_> {
@@ -105,7 +113,8 @@ impl Search<'_> {
     fn charge(&mut self, trial: &Trial) {
         self.spent += trial.passed.len() + trial.failed.len();
         self.work += trial.work;
-        (self.report)(self.plan.operations());
+        self.meter.add(trial.work);
+        self.report_state();
     }
 }
 

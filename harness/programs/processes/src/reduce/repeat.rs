@@ -66,7 +66,7 @@ impl Sampling {
         plans: usize,
         repetitions: Repetitions<'_>,
     ) -> Result<Option<JudgedRun>, PlanError> {
-        let effort = Effort { runs: plans, threads: self.jobs.unwrap_or(1), interrupted: None };
+        let effort = Effort { runs: plans, threads: self.jobs.unwrap_or(1), work: None, interrupted: None };
         match reduce(pairing, original, self, effort, repetitions).map_err(RunError::into_plan_error)? {
             Reduction::Reduced { run, .. } => Ok(Some(*run)),
             Reduction::NoFailure(_) | Reduction::NotReproduced => Ok(None),

@@ -63,7 +63,7 @@ impl Flaky {
         let plan = self.plan();
         assert!(plan.faults.len() > 2);
 
-        let effort = Effort { runs: 1_000, threads, interrupted: None };
+        let effort = Effort { runs: 1_000, threads, work: None, interrupted: None };
         match reduce(self, &plan, &Sampling::MAELSTROM, effort, Repetitions::new(5, report)).unwrap() {
             Reduction::Reduced { run, .. } => Some(run.plan),
             _ => None,

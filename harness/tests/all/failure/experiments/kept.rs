@@ -87,7 +87,7 @@ impl Kept {
             shakedown_engine::failure::explain::investigate(pairing, &mut run, 1);
             Source::Drawn { workload: run.plan.workload.name.clone(), seed: run.plan.seed }
         } else {
-            run = shrink(pairing, run, Effort { runs: 1_500, threads: 1, interrupted: None })?;
+            run = shrink(pairing, run, Effort { runs: 1_500, threads: 1, work: None, interrupted: None })?;
             Source::Listed(run.plan.clone())
         };
         let correct = pairing.run(run.plan.clone().without_defect()).ok()?;
