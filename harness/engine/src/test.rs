@@ -1,6 +1,7 @@
 //! [`Test`]: runs your own system under drawn faults, from an ordinary test function.
 
 mod aims;
+mod best_plan;
 mod claims;
 mod execution;
 mod failure;

@@ -15,13 +15,14 @@ use shakedown_simulator::simulation::host::host_context::advice::AS_PROGRAM;
 use shakedown_simulator::simulation::host::real_resources;
 use shakedown_simulator::stand_ins::STUCK;
 
+use super::best_plan::BestPlan;
 use super::plans::Plans;
-use super::progress::{Progress, with_note_if_slow};
+use super::progress::{Progress, with_progress};
 use super::{FailureKind, Summary, TestFailure, program};
 use crate::campaign::determinism::Recorded;
 use crate::campaign::{Campaign, Job};
 use crate::catalogue::{JudgedRun, MISSING_FLAG, Pairing};
-use crate::failure::shrink::shrink;
+use crate::failure::shrink::shrink_and_report;
 use crate::reproduce::{Effort, WorkLimit};
 
 /// A run's directory, or a `plan.json`: runs this plan instead of the test's seeds.
@@ -266,7 +267,9 @@ impl ErasedTest<'_> {
             page.unwrap_or_default()
         );
 
-        let mut shrunk = with_note_if_slow(&note, || shrink(self.pairing, failing, self.effort()))?;
+        let best = BestPlan::new(self, &failing);
+        let shrink = || shrink_and_report(self.pairing, failing, self.effort(), &|state| best.update(state));
+        let mut shrunk = with_progress(&note, || best.progress_line(), shrink)?;
         let reduced = shrunk.save(&self.out, &|folder| self.again(folder)).ok()?;
 
         let mut report = self.block(&shrunk);
@@ -280,6 +283,10 @@ impl ErasedTest<'_> {
             && shrunk.record.anomalies.iter().all(|anomaly| anomaly.name != exit.name)
         {
             report += &format!("  in it    {}\n", exit.sentence.escape_debug());
+        }
+        if best.is_budget_spent() {
+            report += "  note     shrinking has used up its budget. A test with fewer .operations(…), less .time(…) or fewer \
+                       kinds of .faults(…) may shrink further\n";
         }
         Some((report, shrunk.record))
     }

@@ -55,13 +55,18 @@ impl Progress<'_> {
     }
 }
 
-/// Does some work, and prints a note if that takes long.
-pub(crate) fn with_note_if_slow<R>(note: &str, work: impl FnOnce() -> R) -> R {
+/// Does some work. If that takes long, prints the note after a second, and then a `line` every ten seconds.
+pub(crate) fn with_progress<R>(note: &str, line: impl Fn() -> String + Send, work: impl FnOnce() -> R) -> R {
     thread::scope(|scope| {
         let (_working, done) = mpsc::channel::<()>();
         scope.spawn(move || {
-            if done.recv_timeout(Duration::from_secs(1)) == Err(RecvTimeoutError::Timeout) {
+            let outlasts = |time: Duration| done.recv_timeout(time) == Err(RecvTimeoutError::Timeout);
+            if outlasts(Duration::from_secs(1)) {
                 _ = writeln!(io::stderr(), "{note}");
+            }
+            while outlasts(EVERY) {
+                let line = line();
+                _ = writeln!(io::stderr(), "{line}");
             }
         });
         work()
