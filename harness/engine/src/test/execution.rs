@@ -159,7 +159,7 @@ impl ErasedTest<'_> {
             interrupted: &interrupted,
         };
 
-        let mut progress = Progress::new(&self.pairing.system().name, seeds.len() as u64);
+        let mut progress = Progress::new(&self.pairing.system().name, seeds.len(), self.threads(), deadline);
         let mut findings = Findings::default();
         findings.runs = campaign.run(&jobs, |judged, unwritten| {
             let is_over = deadline.is_some_and(|deadline| Instant::now() >= deadline);
