@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use shakedown_checkers::{Outcome, parallel};
 use shakedown_history::internal::quoted;
-use shakedown_results::store::directory::{self, WriteError};
+use shakedown_results::store::directory;
 use shakedown_results::terminal::what_failed;
 use shakedown_results::{RunRecord, VerdictWord};
 use shakedown_simulator::search::Scenario;
@@ -59,18 +59,12 @@ pub(crate) struct ErasedTest<'a> {
 #[derive(Default)]
 struct Findings {
     runs: Vec<RunRecord>,
-    of_first_seed: Option<Recorded>,
-    /// The first run with the worst verdict, unless all have passed.
-    worst: Option<FailingRun>,
-    stuck_server: Option<TestFailure>,
+    /// The first run with the worst verdict, unless all are valid. An accepted failure is the least bad.
+    worst: Option<JudgedRun>,
+    /// A stuck server or a run that does not repeat. It ends the test, whatever the verdicts are.
+    error: Option<TestFailure>,
     was_served: bool,
     calls_turmoil: bool,
-}
-
-struct FailingRun {
-    report: String,
-    record: RunRecord,
-    recorded: Recorded,
 }
 
 impl ErasedTest<'_> {
@@ -116,42 +110,48 @@ impl ErasedTest<'_> {
         self.plans.check_claims().map_err(TestFailure::setup)?;
         let root = directory::prepare(&self.out).map_err(TestFailure::setup)?;
 
-        // The first seed runs twice, because the verdict on a nondeterministic service would be meaningless.
-        let first = self.run(seeds[0])?;
-        let findings = self.run_all(seeds, limit.and_then(|limit| begun.checked_add(limit)));
+        // A campaign panics at a plan that can't run. A harsh test has ruled that out with its run without faults.
+        self.pairing.draw(&self.scenario, seeds[0]).map_err(TestFailure::setup)?;
+        let first = if self.plans.is_harsh() { None } else { Some(self.run(seeds[0])?) };
+        let mut findings = self.run_all(seeds, first.as_ref(), limit.and_then(|limit| begun.checked_add(limit)));
 
         if findings.calls_turmoil && self.fall_back_to_mild() {
             drop(root);
             return self.try_seeds(seeds, limit);
         }
-        if let Some(failure) = findings.stuck_server {
+        if let Some(failure) = findings.error {
             return Err(failure);
         }
-        if let Some(difference) = findings.of_first_seed.and_then(|second| Recorded::new(&first).differs_from(&second))
-        {
-            return Err(does_not_repeat(seeds[0], &difference));
+
+        if let Some(mut worst) = findings.worst {
+            // No other seed runs now, so none can disturb both runs in the same way.
+            self.check_repeats(&worst, first.as_ref())?;
+            let unsaved = self.save(&mut worst).err();
+            if worst.record.effect() != VerdictWord::Valid {
+                return Err(self.report(worst, unsaved, &findings.runs));
+            }
+
+            // The record of an accepted failure now has its directory.
+            if let Some(record) = findings.runs.iter_mut().find(|run| run.seed == worst.record.seed) {
+                *record = worst.record;
+            }
         }
 
-        match findings.worst {
-            Some(failing) => {
-                let again = if failing.record.seed == seeds[0] { first } else { self.run(failing.record.seed)? };
-                self.check_repeats(&failing, &again)?;
-                Err(self.report(failing, again, &findings.runs))
-            }
-            None if findings.was_served => Ok(Summary { runs: findings.runs, took: begun.elapsed() }),
-            None => {
-                Err(TestFailure::setup("no planned operation succeeded in any run, so the guarantees were not tested"))
-            }
+        if !findings.was_served {
+            let problem = "no planned operation succeeded in any run, so the guarantees were not tested";
+            return Err(TestFailure::setup(problem));
         }
+        Ok(Summary { runs: findings.runs, took: begun.elapsed() })
     }
 
-    /// Runs the seeds until one fails, or until the deadline.
-    fn run_all(&self, seeds: &[u64], deadline: Option<Instant>) -> Findings {
+    /// Runs the seeds until one fails, or until the deadline. `first` is an earlier run of the first seed.
+    fn run_all(&self, seeds: &[u64], first: Option<&JudgedRun>, deadline: Option<Instant>) -> Findings {
         let jobs: Vec<Job<'_>> = seeds.iter().map(|&seed| self.job(seed)).collect();
         let interrupted = AtomicBool::new(false);
         let campaign = Campaign {
             reduces_failures: false,
-            out: Some(&self.out),
+            // A run is saved only once it is known to repeat.
+            out: None,
             threads: self.threads(),
             verify_determinism: self.verify_determinism,
             stop_after: Some(1),
@@ -161,15 +161,19 @@ impl ErasedTest<'_> {
 
         let mut progress = Progress::new(&self.pairing.system().name, seeds.len(), self.threads(), deadline);
         let mut findings = Findings::default();
-        findings.runs = campaign.run(&jobs, |judged, unwritten| {
+        findings.runs = campaign.run(&jobs, |judged, _| {
             let is_over = deadline.is_some_and(|deadline| Instant::now() >= deadline);
-            interrupted.store(is_over, Ordering::Relaxed);
+            interrupted.fetch_or(is_over, Ordering::Relaxed);
             progress.finished_one(is_over);
+            self.add_run(&mut findings, judged);
 
-            if judged.record.seed == seeds[0] {
-                findings.of_first_seed = Some(Recorded::new(judged));
+            // The verdict on a nondeterministic service would be meaningless, so the first seed runs again while the
+            // others continue. A failing one does so afterwards.
+            let is_due = judged.record.seed == seeds[0] && judged.record.effect() != VerdictWord::Invalid;
+            if is_due && !self.verify_determinism && findings.error.is_none() {
+                findings.error = self.check_repeats(judged, first).err();
             }
-            self.add_run(&mut findings, judged, unwritten);
+            interrupted.fetch_or(findings.error.is_some(), Ordering::Relaxed);
         });
         findings
     }
@@ -178,32 +182,35 @@ impl ErasedTest<'_> {
         Job { pairing: self.pairing, scenario: &self.scenario, seed, keep: false, is_probed: false }
     }
 
-    fn add_run(&self, findings: &mut Findings, judged: &JudgedRun, unwritten: Option<WriteError>) {
+    fn add_run(&self, findings: &mut Findings, judged: &JudgedRun) {
         findings.was_served |= is_served(judged);
         findings.calls_turmoil |= judged.execution.usage.turmoil;
-        if findings.stuck_server.is_none() {
-            findings.stuck_server = self.check_servers(judged).err();
+        if findings.error.is_none() {
+            findings.error = self.save_if_stuck(judged).err();
         }
 
-        let is_worst = findings.worst.as_ref().is_none_or(|worst| worst.record.verdict < judged.record.verdict);
-        if is_worst && judged.record.effect() != VerdictWord::Valid {
-            let unwritten = unwritten.map(|error| format!("  not saved: {error}\n")).unwrap_or_default();
-            let report = self.block(judged) + &unwritten;
-            findings.worst =
-                Some(FailingRun { report, record: judged.record.clone(), recorded: Recorded::new(judged) });
+        let rank = |run: &JudgedRun| (run.record.effect(), run.record.verdict);
+        if rank(judged) > findings.worst.as_ref().map_or((VerdictWord::Valid, VerdictWord::Valid), rank) {
+            findings.worst = Some(judged.clone());
         }
     }
 
     fn run(&self, seed: u64) -> Result<JudgedRun, TestFailure> {
         let plan = self.pairing.draw(&self.scenario, seed).map_err(TestFailure::setup)?;
-        let mut judged = self.pairing.run(plan).map_err(TestFailure::setup)?;
-
-        if self.check_servers(&judged).is_err() {
-            // The report then has a command that replays the run.
-            self.save(&mut judged)?;
-        }
-        self.check_servers(&judged)?;
+        let judged = self.pairing.run(plan).map_err(TestFailure::setup)?;
+        self.save_if_stuck(&judged)?;
         Ok(judged)
+    }
+
+    /// Like [`ErasedTest::check_servers`], but the report has a command that replays the run.
+    fn save_if_stuck(&self, judged: &JudgedRun) -> Result<(), TestFailure> {
+        if self.check_servers(judged).is_ok() {
+            return Ok(());
+        }
+
+        let mut saved = judged.clone();
+        self.save(&mut saved)?;
+        self.check_servers(&saved)
     }
 
     /// Fails if the watchdog has stopped a real server. Such a run is neither repeated nor reduced, because each attempt
@@ -221,27 +228,35 @@ impl ErasedTest<'_> {
         Err(TestFailure::new(FailureKind::Undecided, report).of(&judged.record))
     }
 
-    fn check_repeats(&self, failing: &FailingRun, again: &JudgedRun) -> Result<(), TestFailure> {
-        let seed = failing.record.seed;
-        if let Some(difference) = failing.recorded.differs_from(&Recorded::new(again)) {
+    /// Compares a run with the `earlier` one if that has the same seed, and otherwise with a new one.
+    fn check_repeats(&self, run: &JudgedRun, earlier: Option<&JudgedRun>) -> Result<(), TestFailure> {
+        let seed = run.record.seed;
+        let difference = match earlier {
+            Some(earlier) if earlier.record.seed == seed => Recorded::new(earlier).differs_from(&Recorded::new(run)),
+            _ => Recorded::new(run).differs_from(&Recorded::new(&self.run(seed)?)),
+        };
+        if let Some(difference) = difference {
             return Err(does_not_repeat(seed, &difference));
         }
 
         // `verify_determinism` records a difference as an anomaly.
-        match failing.record.anomalies.first() {
+        match run.record.anomalies.first() {
             Some(anomaly) if anomaly.breaks == "determinism" => Err(does_not_repeat(seed, &anomaly.sentence)),
             _ => Ok(()),
         }
     }
 
     /// Reports the minimal reproduction of a failing run, or else the run itself.
-    fn report(&self, failing: FailingRun, again: JudgedRun, runs: &[RunRecord]) -> TestFailure {
-        let kind = self.kind_of(&failing.record);
+    fn report(&self, failing: JudgedRun, unsaved: Option<TestFailure>, runs: &[RunRecord]) -> TestFailure {
+        let record = failing.record.clone();
+        let kind = self.kind_of(&record);
         let passed = runs.iter().take_while(|run| run.effect() == VerdictWord::Valid).count();
         let heading = format!("failed after {passed} passing {}\n", if passed == 1 { "run" } else { "runs" });
 
-        let reduced = self.minimal_reproduction(&failing.record, again);
-        let (report, shown) = reduced.unwrap_or((failing.report, failing.record));
+        let unsaved = unsaved.map(|error| format!("  not saved: {error}\n")).unwrap_or_default();
+        let whole = self.block(&failing) + &unsaved;
+        let reduced = self.minimal_reproduction(&record, failing);
+        let (report, shown) = reduced.unwrap_or((whole, record));
         TestFailure::new(kind, heading + &report).of(&shown)
     }
 
@@ -324,6 +339,10 @@ fn is_served(run: &JudgedRun) -> bool {
         || planned.any(|operation| operation.outcome() == Outcome::Ok)
 }
 
+const SHARED_STATE: &str = "a `static`, or a field of the `System` such as an `Arc`, keeps its value from one run to the \
+    next, and all nodes share it, as they do a `thread_local!`. Create that state in the node, and keep what must survive \
+    a crash in files or on `Node::disk`";
+
 /// The failure for a nondeterministic service: two runs of one plan differ. It says nothing about the service's
 /// guarantees.
 pub(crate) fn does_not_repeat(seed: u64, differs: &str) -> TestFailure {
@@ -332,14 +351,11 @@ pub(crate) fn does_not_repeat(seed: u64, differs: &str) -> TestFailure {
         (false, _) => MISSING_FLAG,
         (_, false) => "on this platform, the clocks and the randomness of the standard library are real",
         _ if !opened.is_empty() => &format!(
-            "a run of this test program opens {}, or something else outlives a run, such as a `static`. Random names \
-             repeat too: for real files, use `tempfile::tempdir()`, which never reuses a folder",
+            "a run of this test program opens {}. Random names repeat too: for real files, use `tempfile::tempdir()`, \
+             which never reuses a folder. Or {SHARED_STATE}",
             opened.join("; one opens ")
         ),
-        _ => {
-            "a `static` keeps its value from one run to the next, and all nodes share it, as they do a `thread_local!`: \
-             create that state in the node. Or a library asks the processor for the time, as quanta does"
-        }
+        _ => &format!("{SHARED_STATE}. Or a library asks the processor for the time, as quanta does"),
     };
 
     let report = format!(

@@ -51,6 +51,10 @@ impl<'a> Plans<'a> {
         Ok(usage)
     }
 
+    pub(crate) fn is_harsh(&self) -> bool {
+        self.usage().is_some()
+    }
+
     /// Returns false if the plans were mild already.
     pub(crate) fn make_mild(&self) -> bool {
         self.usage().take().is_some()
@@ -60,7 +64,7 @@ impl<'a> Plans<'a> {
     pub(crate) fn check_claims(&self) -> Result<(), PlanError> {
         let claims = &self.base.system().modes[0].claims;
         match WARNINGS.into_iter().find(|rule| claims.contains(&(*rule).into())) {
-            Some(rule) if self.usage().is_none() => {
+            Some(rule) if !self.is_harsh() => {
                 Err(invalid_at("claim", format!("the mild simulation can't judge `{}`", rule.name)))
             }
             _ => Ok(()),

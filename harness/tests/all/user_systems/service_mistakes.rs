@@ -1,6 +1,7 @@
 //! Tests what a test of a service says about frequent mistakes, in the service and in the test.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 
 use shakedown::FailureKind;
 use shakedown::kv::KvOperation;
@@ -182,4 +183,41 @@ fn a_silent_cluster_is_described_by_who_waits_for_whom() {
     assert!(stuck.sentence.contains("and got none back"), "{}", stuck.sentence);
     assert!(stuck.sentence.contains("; the last error was: "), "{}", stuck.sentence);
     assert!(!judged.block("shakedown").contains("  held "), "{}", judged.block("shakedown"));
+}
+
+/// Answers each request with the number of all requests so far, in any run.
+#[derive(Clone, Default)]
+struct SharedCounter(Arc<AtomicI64>);
+
+impl System for SharedCounter {
+    type Client = SharedCounter;
+
+    fn node(&self, _: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
+        std::future::pending()
+    }
+
+    fn client(&self, _: Client) -> SharedCounter {
+        self.clone()
+    }
+}
+
+impl Invoke<Kv> for SharedCounter {
+    async fn invoke(&mut self, _: &KvOperation) -> Outcome<Option<i64>> {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+        Outcome::Ok(Some(self.0.fetch_add(1, Ordering::Relaxed)))
+    }
+}
+
+#[test]
+fn state_in_a_field_is_named_and_saves_no_violation() {
+    let out = tempfile::tempdir().expect("files can be written");
+    let test = test(SharedCounter::default()).nodes(1).workload(Kv::default()).claim(Linearizable).faults(&[]);
+    let failure = test.operations(10).seeds(0..4).out(out.path()).check().expect_err("the runs differ");
+
+    assert_eq!(failure.kind(), FailureKind::Nondeterministic, "{failure}");
+    assert_eq!(shakedown_results::store::directory::newest(out.path()), None);
+    if cfg!(tokio_unstable) && shakedown_machine::IS_SUPPORTED {
+        let report = failure.to_string();
+        assert!(report.contains("a field of the `System`") && report.contains("`Node::disk`"), "{report}");
+    }
 }
