@@ -13,6 +13,7 @@ mod replay;
 mod seeds;
 mod service;
 mod summary;
+mod unserved;
 mod validation;
 
 use std::cell::Cell;

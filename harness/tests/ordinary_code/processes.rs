@@ -329,5 +329,5 @@ fn a_service_that_never_starts_is_reported_with_its_own_error() {
     }
     let test = shakedown::test(Stuck).with(shakedown::stand_ins::Cache::named("cache")).workload(Kv::default());
     let report = report(test.time(Duration::from_secs(1)).check());
-    assert!(report.contains("no-recovery") && report.contains("was: the migration failed"), "{report}");
+    assert!(report.contains("even without faults") && report.contains("was: the migration failed"), "{report}");
 }

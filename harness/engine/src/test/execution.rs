@@ -128,6 +128,7 @@ impl ErasedTest<'_> {
             self.check_repeats(&worst, first.as_ref())?;
             let unsaved = self.save(&mut worst).err();
             if worst.record.effect() != VerdictWord::Valid {
+                self.check_clients(&worst)?;
                 return Err(self.report(worst, unsaved, &findings.runs));
             }
 

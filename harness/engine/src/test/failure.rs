@@ -27,7 +27,7 @@ pub enum FailureKind {
     /// A run broke a claim or an invariant, a node or a client panicked, a node ended, or the service did not recover.
     Bug,
     /// The test can't work as it is written: a setting or a file is wrong, a call was refused as not
-    /// simulated, or no operation succeeds even without faults.
+    /// simulated, or some clients never succeed even without faults.
     Setup,
     /// Two runs of one plan differ, so their verdicts mean nothing.
     Nondeterministic,

@@ -19,6 +19,10 @@ enum First {
     SendsToAnUnknownHost,
     /// It never answers.
     Waits,
+    /// Only n1 answers.
+    WaitsUnlessFirst,
+    /// It answers only the first two requests.
+    WaitsAfterTwo,
     /// It counts its requests in a file.
     CountsInAFile,
     MisspellsAFault,
@@ -34,8 +38,10 @@ impl System for Responder {
         async move {
             let socket: Socket = node.bind(9)?;
             assert_eq!(socket.address(), Address { host: node.name.clone(), port: 9 });
+            let mut requests = 0;
             loop {
                 let (from, _) = socket.receive().await;
+                requests += 1;
                 match first {
                     First::Nothing | First::MisspellsAFault => {}
                     First::UnwrapsAWrite => node.disk.append("log", b"request").expect("the disk has room"),
@@ -45,6 +51,9 @@ impl System for Responder {
                     }
                     First::SendsToAnUnknownHost => socket.send(&Address { host: Arc::from("n9"), port: 9 }, b"hello"),
                     First::Waits => continue,
+                    First::WaitsUnlessFirst if &*node.name != "n1" => continue,
+                    First::WaitsAfterTwo if requests > 2 => continue,
+                    First::WaitsUnlessFirst | First::WaitsAfterTwo => {}
                     First::CountsInAFile => {
                         let path = std::env::temp_dir().join(format!("shakedown-count-{}", std::process::id()));
                         let count = std::fs::read(&path).map_or(0, |bytes| bytes.len());
@@ -123,6 +132,28 @@ fn a_found_bug_has_its_seed_and_its_minimal_reproduction() {
 fn a_service_that_never_answers_is_a_wrong_setup() {
     let silent = test_of(First::Waits).recovery(Duration::from_secs(1)).check().expect_err("nobody answers");
     assert_eq!(silent.kind(), FailureKind::Setup, "{silent}");
+}
+
+#[test]
+fn clients_that_ask_only_a_follower_are_named_and_not_shrunk() {
+    // With one client, only the final reads reach the other nodes.
+    for clients in [3, 1] {
+        let test = test_of(First::WaitsUnlessFirst).nodes(3).clients(clients).recovery(Duration::from_secs(1));
+        let failure = test.seeds(0..1).check().expect_err("two nodes never answer");
+        assert_eq!(failure.kind(), FailureKind::Setup, "{failure}");
+
+        let report = failure.to_string();
+        assert!(report.contains("for 2 of 3 clients") && !report.contains("has the home n1"), "{report}");
+        assert!(report.contains("has the home n2; its last error is") && report.contains("no answer"), "{report}");
+        assert!(!report.contains("-shrunk"), "{report}");
+    }
+}
+
+#[test]
+fn a_service_that_stops_answering_is_a_bug_although_some_clients_came_too_late() {
+    let test = test_of(First::WaitsAfterTwo).operations(3).recovery(Duration::from_secs(1)).seeds(0..1);
+    let failure = test.check().expect_err("it stops answering");
+    assert_eq!(failure.kind(), FailureKind::Bug, "{failure}");
 }
 
 #[test]

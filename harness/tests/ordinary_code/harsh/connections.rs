@@ -115,6 +115,24 @@ fn a_service_over_tcp_gets_the_faults_of_tcp() {
     assert!(summary.runs.iter().all(|run| run.phases.healed > 5_700_000_000), "a load ended early");
 }
 
+/// Such a test falls back to the mild simulation, whose sockets are those of turmoil.
+#[test]
+fn a_client_on_tokio_reaches_a_server_on_turmoil() {
+    async fn node() -> io::Result<()> {
+        let listener = turmoil::net::TcpListener::bind("0.0.0.0:80").await?;
+        loop {
+            let (mut stream, _) = listener.accept().await?;
+            tokio::spawn(async move {
+                while let Ok(request) = stream.read_i64().await {
+                    _ = stream.write_i64(request).await;
+                }
+            });
+        }
+    }
+
+    test_of(echoes(), |_| node()).seeds(0..1).run();
+}
+
 #[test]
 #[ignore = "long"]
 fn a_loop_that_misses_the_end_of_a_stream_is_endless() {
