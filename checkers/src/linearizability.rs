@@ -33,6 +33,7 @@
 //! search is linear where few operations overlap, and at worst exponential in the number of overlapping ones. A
 //! [`Budget`] bounds it.
 
+mod allowed;
 mod automaton;
 mod case;
 mod containers;
@@ -79,6 +80,7 @@ use registers::Registers;
 use search::{Found, Spent, search};
 use strings::Strings;
 
+pub use allowed::{Allowed, AllowedResult, allowed_results};
 pub(crate) use external::check_external;
 pub use pruning::settled;
 pub(crate) use sentence::{had_done, not_restored};

@@ -4,6 +4,7 @@ use indexmap::IndexSet;
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use crate::History;
+use crate::history::OperationId;
 use crate::model::{Call as ModelCall, Model, ModelMismatch};
 
 use super::automaton::{Automaton, Call, Class, State, table_bytes};
@@ -41,6 +42,12 @@ impl<'a, M: Model> Modelled<'a, M> {
         let class = |operation| calls.insert_full(ModelCall::of(operation, model)).0 as Class;
         let classes = history.operations().map(class).collect();
         Ok(Modelled { model, history, classes, calls: calls.into_iter().collect() })
+    }
+
+    /// Lets another call stand for one operation.
+    pub(crate) fn replace(&mut self, operation: OperationId, call: ModelCall<'a>) {
+        self.classes[operation.row()] = self.calls.len() as Class;
+        self.calls.push(call);
     }
 
     /// Relies on the model alone: a custom model may not declare any observers.
