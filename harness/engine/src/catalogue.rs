@@ -28,6 +28,7 @@ use fit::{check_load, check_scenario, planted_bug, without_signals};
 use trace_folder::TraceFolder;
 
 mod adapter;
+mod answers;
 mod deployed;
 mod fit;
 mod lines;

@@ -1,10 +1,9 @@
 //! The messages, events and spans of a run, in the formats of its directory.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use shakedown_checkers::Outcome;
 use shakedown_checkers::sorting::SharedSort;
+use shakedown_checkers::{Operation, Outcome};
 use shakedown_results::TraceLine;
 use shakedown_results::record::ONLY_MODE;
 use shakedown_results::record::spans::{SpanId, SpanKind, SpanLine};
@@ -14,6 +13,7 @@ use shakedown_simulator::simulation::host::Host;
 use shakedown_simulator::simulation::trace::spans::Span;
 
 use super::JudgedRun;
+use super::answers::{Answers, Period};
 
 impl JudgedRun {
     fn name(&self, host: Host) -> String {
@@ -49,30 +49,22 @@ impl JudgedRun {
         Ok(trace)
     }
 
-    /// Derives `answered` events from the messages. Skips an operation if several nodes sent messages to the client, or
-    /// if the client kept working after the last message: the source of the result is then unknown.
-    fn answers(&self) -> impl Iterator<Item = TraceLine> {
-        /// A client handles a message in the same step or in the next one.
-        const AT_ONCE: u64 = 2 * MILLISECOND;
-        let mut senders: BTreeMap<u64, (u64, BTreeSet<Host>)> = BTreeMap::new();
-        for Passage { from, to, arrived, cause, .. } in &self.execution.passages {
-            let operation = cause.and_then(|cause| cause.root.operation_index());
-            let (Some(operation), Some(step)) = (operation, arrived) else { continue };
-            if *from < self.record.nodes.len() && *to >= self.record.nodes.len() {
-                let (last, nodes) = senders.entry(operation).or_default();
-                *last = step * MILLISECOND;
-                nodes.insert(*from);
-            }
-        }
-        let answered = self.execution.history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
-        answered.filter_map(move |operation| {
-            let (index, ended) = (operation.index(), operation.completed_at()?);
-            let (time, nodes) = senders.get(&index)?;
-            let is_answer = nodes.len() == 1 && *time <= ended && ended - time <= AT_ONCE;
-            let node = self.name(*nodes.first().filter(|_| is_answer)?);
-            let fields = [("operation".to_owned(), index.into())].into_iter().collect();
-            Some(TraceLine { time: *time, node, event: "answered".to_owned(), fields })
-        })
+    /// Derives `answered` events from the messages.
+    fn answers(&self) -> Vec<TraceLine> {
+        let history = &self.execution.history;
+        let answers = Answers::new(
+            &Vec::from_iter(history.operations().map(period)),
+            &self.execution.passages,
+            self.record.nodes.len(),
+        );
+
+        let answered = history.operations().filter(|operation| operation.outcome() == Outcome::Ok);
+        let lines = answered.filter_map(|operation| {
+            let reply = answers.last_reply(period(operation))?;
+            let fields = [("operation".to_owned(), operation.index().into())].into_iter().collect();
+            Some(TraceLine { time: reply.arrived, node: self.name(reply.node), event: "answered".to_owned(), fields })
+        });
+        lines.collect()
     }
 
     /// The events that nodes and clients reported.
@@ -116,5 +108,13 @@ impl JudgedRun {
         let mut spans: Vec<SpanLine> = self.execution.spans.iter().map(of_host).chain(messages).collect();
         spans.shared_sort_by_key(|span| span.began);
         spans
+    }
+}
+
+fn period(operation: Operation<'_>) -> Period {
+    Period {
+        operation: operation.index(),
+        invoked: operation.invoked_at().unwrap_or(0),
+        completed: operation.completed_at().unwrap_or(u64::MAX),
     }
 }

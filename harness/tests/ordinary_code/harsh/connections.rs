@@ -185,3 +185,43 @@ fn a_reduction_keeps_the_node_without_which_all_answers_are_wrong() {
     let report = report(test_of(echoes(), forgets_its_backend).nodes(2).faults(&["kill"]).check());
     assert!(report.contains("without the kill"), "{report}");
 }
+
+/// n1 refuses each request with -1, and n2 answers 7. As with HTTP/2, each connection has a task of its own.
+struct FailsOver;
+
+impl System for FailsOver {
+    type Client = FailsOver;
+
+    fn node(&self, node: Node) -> impl Future<Output = Result<(), Failure>> + 'static {
+        let answer: i64 = if &*node.name == "n2" { 7 } else { -1 };
+        async move { Ok(serve(80, Arc::new(answer), |answer, _| async move { Ok(*answer) }).await?) }
+    }
+
+    fn client(&self, _: Client) -> FailsOver {
+        FailsOver
+    }
+}
+
+impl Invoke<Numbers> for FailsOver {
+    async fn invoke(&mut self, request: &i64) -> Outcome<i64> {
+        let request = *request;
+        for node in ["n1", "n2"] {
+            let call = tokio::spawn(async move { Caller::new(node, 80).call(request).await });
+            if let Ok(Ok(Ok(answer @ 0..))) = timeout(Duration::from_millis(200), call).await {
+                return Outcome::Ok(answer);
+            }
+        }
+        Outcome::Info("no answer".to_owned())
+    }
+}
+
+#[test]
+fn a_report_names_the_node_that_answered_after_a_failover() {
+    let workload = Numbers::new(|_| 1).model("it echoes", (), |_, request| *request);
+    let test = shakedown::test(FailsOver).workload(workload).nodes(2).clients(1).faults(&[]).seeds(0..1);
+    let report = report(test.time(Duration::from_millis(200)).check());
+
+    for part in ["got 7 for 1 at", "but the model gives 1 in its first state", "n2 answered client"] {
+        assert!(report.contains(part), "{part}: {report}");
+    }
+}

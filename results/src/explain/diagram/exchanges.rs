@@ -1,7 +1,7 @@
 //! Makes items of messages and operations. A request shares the item of its invocation, and a response that of its
 //! completion or its statement.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use shakedown_checkers::Outcome;
 
@@ -54,6 +54,7 @@ impl SharedRows {
     fn from_times(scene: &Scene<'_>) -> SharedRows {
         let mut shared = SharedRows::default();
         let mut believed = HashMap::new();
+        let mut senders: HashMap<u64, HashSet<&str>> = HashMap::new();
         for (position, message) in scene.traffic.messages.iter().enumerate() {
             if message.is_overhead || message.is_duplicate || message.is_late {
                 continue;
@@ -69,15 +70,20 @@ impl SharedRows {
             }
 
             let Some((arrived, completed)) = message.arrived.zip(proof.to) else { continue };
-            let is_believed = scene.answers.get(&proof.index).is_some_and(|answer| answer.node == message.from);
-            if is_believed && arrived <= completed {
+            if arrived > completed {
+                continue;
+            }
+
+            senders.entry(proof.index).or_default().insert(message.from.as_str());
+            if scene.answers.get(&proof.index).is_some_and(|answer| answer.node == message.from) {
                 believed.insert(proof.index, position);
             } else if arrived == completed {
                 shared.responses.insert(proof.index, position);
             }
         }
 
-        // Of several responses, the client knows which one it believed.
+        // Of the responses of several nodes, only the client knows which one it believed.
+        shared.responses.retain(|operation, _| senders[operation].len() == 1);
         shared.responses.extend(believed);
         shared
     }
