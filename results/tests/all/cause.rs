@@ -4,8 +4,10 @@ use serde_json::json;
 use shakedown_checkers::history::EventType;
 use shakedown_checkers::{History, Value};
 use shakedown_results::explain::cause;
-use shakedown_results::explain::explanation::{Change, Experiment, Explanation, Original, Trial};
-use shakedown_results::{AnomalyRecord, ExplanationRecord, FaultRecord, RunRecord, VerdictWord, terminal};
+use shakedown_results::explain::explanation::{Change, Experiment, Explanation, Original, Timings, Trial};
+use shakedown_results::{
+    AnomalyRecord, ExplanationRecord, FaultRecord, RunRecord, ShrunkRecord, VerdictWord, terminal,
+};
 
 use crate::fixtures::{self, Scripted, fault, line};
 
@@ -107,6 +109,27 @@ fn a_fault_is_named_only_if_the_failure_goes_away_without_it() {
         without([Trial::Passed; 2]),
         "The run passes without the power loss (n3, 0.100..0.110 s), or without the pause (n1, 0.300..0.800 s)"
     );
+}
+
+#[test]
+fn a_rare_timing_does_not_deny_what_shrinking_has_shown() {
+    let explanation = Explanation { timings: Some(Timings { failed: 1, tried: 10 }), ..Explanation::default() };
+    for is_minimal in [true, false] {
+        let (mut record, _) = stale_read(vec![power_loss()]);
+        record.shrunk = Some(ShrunkRecord {
+            from: "original".to_owned(),
+            operations: [40, 2],
+            faults: [49, 1],
+            nodes: [3, 3],
+            runs: 100,
+            is_minimal,
+            left_out: Vec::new(),
+        });
+
+        let why = explanation.why(&record).join(". ");
+        assert_eq!(why.contains("is needed under this timing"), is_minimal, "{why}");
+        assert!(why.contains("may only shift") && why.contains("9 of 10 runs"), "{why}");
+    }
 }
 
 #[test]

@@ -18,8 +18,16 @@ pub(crate) fn sentences(record: &RunRecord, experiments: &[Experiment], control:
         return vec!["No fault is needed".to_owned()];
     }
     if let Some(Timings { failed, tried }) = control.filter(|control| !control.can_show_causes()) {
+        // Shrinking has tested the faults under the plan's own timing only, and the line `needs` reports that.
+        let doubt = match &record.shrunk {
+            Some(shrunk) if shrunk.is_minimal => {
+                "Each remaining fault is needed under this timing, but may only shift it"
+            }
+            Some(_) => "The remaining faults may only shift the timing",
+            None => "No fault is shown to be a cause",
+        };
         return vec![format!(
-            "No fault is shown to be a cause, because other latencies alone end or change the failure in {} of {tried} runs",
+            "{doubt}, because other latencies alone end or change the failure in {} of {tried} runs",
             tried - failed
         )];
     }
