@@ -110,6 +110,24 @@ fn periodic_writes_share_a_row_and_uneven_ones_do_not() {
 }
 
 #[test]
+fn a_change_of_a_file_is_a_moment_only_if_a_fault_concerns_files() {
+    let is_told = |kind: &str, began: u64| {
+        let mut fixture = fixtures::invalid();
+        let proof = &fixture.record.anomalies[0].operations;
+        fixture.history = fixture.history.restricted_to(|id| proof.contains(&fixture.history.operation(id).index()));
+        fixture.trace.clear();
+        fixture.record.applied_faults = vec![fixtures::fault(0, kind, "n2", &["n2"], Some((began, began + 10)), &[])];
+
+        let files = vec![FileChange { bytes: b"5".to_vec(), ..write(880, "renamed new to state") }];
+        let moments = moments(&diagram(&fixture, &Traffic { files, ..Traffic::default() }));
+        moments.contains(&"n2 renamed new to state".to_owned())
+    };
+
+    assert!(!is_told("partition", 882) && !is_told("kill", 950));
+    assert!(is_told("kill", 882) && is_told("rot", 950));
+}
+
+#[test]
 fn two_connections_that_act_on_the_same_answer_are_a_race() {
     let exchange = |at: u64, connection: u32, statement: usize, kind: &str| {
         let session = |part| Some(SessionStep { connection, backend: None, statement, part });

@@ -21,6 +21,11 @@ const ALARMS: [&str; 8] = ["error", "warn", "fatal", "panic", "fail", "corrupt",
 const LOOK_BACK: usize = 40;
 /// A fault interrupts what its node did within this many nanoseconds before it.
 const JUST_BEFORE: u64 = 5_000_000;
+/// The faults after which a node starts again from its files.
+const STOPS: [&str; 8] =
+    ["kill", "crash", "power-loss", "graceful-stop", "rolling-restart", "crash-loop", "upgrade", "rollback"];
+const DISK_FAULTS: [&str; 9] =
+    ["slow-sync", "failing-sync", "lying-sync", "full", "misread", "rot", "lost-entry", "truncate", "wipe"];
 
 /// The writes that a power loss has undone. Those with a value of the proof leave no room for others.
 pub(crate) fn lost_writes(items: &[Item<'_>]) -> Vec<usize> {
@@ -133,12 +138,16 @@ pub(crate) fn interrupted_request(items: &[Item<'_>], chosen: &[usize]) -> Optio
     })
 }
 
-/// The last changes of files by a node before one of the chosen faults has stopped it. A node that gets SIGTERM goes
-/// on for a moment.
+/// The last changes of files by a node before one of the chosen faults has stopped it, or struck its disk. A node that
+/// gets SIGTERM goes on for a moment.
 pub(crate) fn interrupted(items: &[Item<'_>], chosen: &[usize]) -> Vec<usize> {
     let mut changes = Vec::new();
     for item in chosen.iter().map(|position| &items[*position]) {
         let Source::Fault(fault) = item.source else { continue };
+        if !STOPS.contains(&item.name()) && !is_damage(item) {
+            continue;
+        }
+
         let end = fault.ended.unwrap_or(u64::MAX).min(item.at + JUST_BEFORE).max(item.at + 1);
         let around = item.at.saturating_sub(JUST_BEFORE)..end;
 
@@ -149,6 +158,15 @@ pub(crate) fn interrupted(items: &[Item<'_>], chosen: &[usize]) -> Vec<usize> {
         );
     }
     changes
+}
+
+/// True for a fault of a disk, and for lost data.
+fn is_damage(item: &Item<'_>) -> bool {
+    match item.source {
+        Source::Fault(_) => DISK_FAULTS.contains(&item.name()),
+        Source::File(change) => change.is_loss,
+        _ => false,
+    }
 }
 
 fn is_change_of_disk(item: &Item<'_>) -> bool {
@@ -224,9 +242,11 @@ fn is_alarming(line: &TraceLine) -> bool {
 
 /// What the story has on the topic of the failure, one item of each sort and node. Recorded steps have headlines
 /// instead.
-pub(crate) fn background(items: &[Item<'_>], story: &[usize]) -> Vec<usize> {
+pub(crate) fn background(items: &[Item<'_>], story: &[usize], chosen: &[usize]) -> Vec<usize> {
+    // A node may save each value that it gets, which tells nothing while its files are intact.
+    let concerns_files = chosen.iter().any(|item| is_damage(&items[*item]));
     let is_telling = |item: &Item<'_>| match item.source {
-        Source::File(_) => item.values.is_any(),
+        Source::File(_) => concerns_files && item.values.is_any(),
         Source::Event(_) | Source::Log(_) => item.is_on_topic && !item.has_client() && !UNTOLD.contains(&item.name()),
         Source::Message(message) if message.is_overhead || item.has(Delivery::Pending) => false,
         Source::Message(_) => item.values.is_any() && !item.has_client(),

@@ -101,7 +101,7 @@ impl<'a> Selection<'_, 'a> {
         if scene.traffic.steps.is_empty() {
             self.fill(notable::interrupted_request(items, &self.positions()));
         }
-        self.fill(notable::background(items, story));
+        self.fill(notable::background(items, story, &self.positions()));
     }
 
     fn add(&mut self, candidates: impl IntoIterator<Item = impl Into<Choice<'a>>>, quota: usize) {
