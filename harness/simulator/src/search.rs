@@ -16,7 +16,7 @@ use std::fmt::Display;
 
 use rand_xoshiro::Xoshiro256PlusPlus;
 use shakedown_history::internal::quoted;
-use shakedown_record::Place;
+use shakedown_record::{ONLY_MODE, Place};
 use shakedown_system::SystemInfo;
 use shakedown_workloads::Workload;
 
@@ -128,7 +128,10 @@ impl Scenario {
     /// The name of a seed's run. It includes every setting that differs from [`Scenario::new`].
     pub fn run_name(&self, workload: &str, seed: impl Display) -> String {
         let usual = Scenario::new(&self.system, &self.mode);
-        let mut name = format!("{}-{}-{workload}-{seed}", self.system, self.mode);
+        let mut name = match self.mode.as_str() {
+            ONLY_MODE => format!("{}-{workload}-{seed}", self.system),
+            mode => format!("{}-{mode}-{workload}-{seed}", self.system),
+        };
         let mut append_if = |differs: bool, text: String| {
             if differs {
                 name.push('-');
@@ -262,6 +265,7 @@ mod tests {
         let mut names: Vec<String> = others.iter().chain([&usual]).map(|scenario| scenario.run_name("kv", 7)).collect();
         assert_eq!(names.last().map(String::as_str), Some("raft-kv-log-kv-7"));
         assert_eq!(names[5], "raft-kv-log-kv-7-loss+kill");
+        assert_eq!(Scenario::new("shop", ONLY_MODE).run_name("kv", 7), "shop-kv-7");
         names.sort_unstable();
         names.dedup();
         assert_eq!(names.len(), others.len() + 1);
