@@ -152,12 +152,12 @@ impl Evidence {
             return if self.failovers > Some(0) { failovers } else { None };
         }
 
-        let writes = match self.writes_read_back {
-            None => "writes read back can't be counted here".to_owned(),
-            Some(0) => "no write is known to have been read back after a fault".to_owned(),
-            Some(count) => format!("{} read back after a fault", counted(count, "acknowledged write")),
-        };
-        Some(failovers.into_iter().chain([writes]).collect::<Vec<_>>().join("; "))
+        let writes = self.writes_read_back.map(|count| match count {
+            0 => "no write is known to have been read back after a fault".to_owned(),
+            count => format!("{} read back after a fault", counted(count, "acknowledged write")),
+        });
+        let parts = Vec::from_iter(failovers.into_iter().chain(writes));
+        (!parts.is_empty()).then(|| parts.join("; "))
     }
 }
 

@@ -73,7 +73,11 @@ fn a_leader_that_outlasts_its_faults_is_named() {
     let mut evidence = Evidence { runs: 1, faults_planned: 2, ..Evidence::default() };
     evidence.faults_effective = [("pause".to_owned(), 1), ("loss".to_owned(), 0)].into();
     assert_eq!(evidence.lines()[1], "Faults  1 of 2 took effect: pause; never: loss");
-    assert_eq!(evidence.lines()[2], "Effects writes read back can't be counted here");
+    assert_eq!(evidence.lines().len(), 2, "what can't be counted has no line");
+
+    evidence.writes_read_back = Some(0);
+    assert_eq!(evidence.lines()[2], "Effects no write is known to have been read back after a fault");
+    evidence.writes_read_back = None;
 
     evidence.failovers = Some(0);
     evidence.faults_at_leader = 1;
