@@ -398,6 +398,8 @@ mod tests {
         let accepted = shakedown_checkers::file::internal::model_names();
         assert!(accepted.contains(&"g-counter"));
         for name in accepted {
+            // `queue` is another name of `fifo-queue`.
+            let name = ModelName::from_name(name).map_or(name, |model| model.name());
             assert!(listed.iter().any(|model| model.name == name), "{name} is missing");
         }
     }
