@@ -223,7 +223,8 @@ impl<S, W> Test<S, W> {
         Test { operations: Some(operations), ..self }
     }
 
-    /// Sets the simulated time during which clients invoke operations and faults occur. Long outages are added to it.
+    /// Sets the simulated time during which clients invoke operations and faults occur. Long outages are added to it, and
+    /// the seeds that split a replicated service take three times as long.
     pub fn time(self, time: Duration) -> Test<S, W> {
         Test { time, ..self }
     }

@@ -9,6 +9,7 @@ use shakedown_system::tuning::Switch;
 
 use super::change::Change;
 use super::{LASTING_MS, Onset, PlanError, invalid_at};
+use crate::faults::HALVES;
 use crate::simulation::network::boundaries::Boundary;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -95,6 +96,9 @@ pub struct Hold {
     pub lasts_ms: u64,
     /// True if the clients do not read either.
     pub is_idle: bool,
+    /// `clients-1` or `clients-2` to hold only those with even or with odd numbers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clients: Option<String>,
 }
 
 /// Lets the datagrams of a `late-message` wait for an event at their receiver. Its delay becomes their longest wait.
@@ -151,6 +155,8 @@ impl SearchSetting {
                 "expected times of at most 3600000 (an hour)"
             } else if hold.on.as_ref().is_some_and(|on| self.triggers.iter().all(|trigger| trigger.name != *on)) {
                 "`on` names no trigger"
+            } else if hold.clients.as_deref().is_some_and(|clients| !HALVES.contains(&clients)) {
+                "expected clients-1 or clients-2 as `clients`"
             } else {
                 continue;
             };

@@ -104,7 +104,9 @@ impl Plan {
         let Plan { search, ending, .. } = self;
         let Machines { chances, choices, .. } = self.machines().cloned().unwrap_or_default();
         let mut kinds = chances.iter().map(|one| one.kind).chain(choices.iter().map(|one| one.kind));
-        let is_unwatched = |trigger: &Trigger| trigger.boundary == Boundary::Start || self.programs().is_none();
+        let is_unwatched = |trigger: &Trigger| {
+            matches!(trigger.boundary, Boundary::Start | Boundary::Busiest) || self.programs().is_none()
+        };
 
         let settings = [
             ("holds", !search.holds.is_empty()),
@@ -112,7 +114,7 @@ impl Plan {
             ("releases", !search.releases.is_empty()),
             ("limits", !search.limits.is_empty() || search.limits_seed.is_some()),
             ("tuning", !search.tuning.is_empty()),
-            ("triggers at a start, or in real time", search.triggers.iter().any(is_unwatched)),
+            ("triggers at a start, at the busiest node, or in real time", search.triggers.iter().any(is_unwatched)),
             ("choices other than preemptions", kinds.any(|kind| kind != ChoiceKind::Preemption)),
             ("probes", ending.probes.is_some()),
             ("repeats", !ending.repeats.is_empty()),

@@ -115,7 +115,7 @@ impl Generator<'_> {
         if self.has_open_load {
             self.scenario.stop_ms = self.scenario.stop_ms.max(OpenLoad::MIN_MS);
         }
-        if matches!(self.style(), Some(Style::Lockstep { .. } | Style::Outages)) {
+        if matches!(self.style(), Some(Style::Lockstep { .. } | Style::Outages | Style::Splits)) {
             // These styles need all clients, each with its usual number of operations.
             self.scenario.operations = Some(self.scenario.operations_per_client());
         }
@@ -250,6 +250,30 @@ fn add_pauses_to_grace(faults: &mut [Fault]) {
 mod tests {
     use super::*;
     use crate::faults::Need;
+
+    #[test]
+    fn only_a_replicated_service_is_split_and_only_by_allowed_faults() {
+        let splits = |peers, nodes, faults| {
+            let profile = Profile { usage: Some(Usage { peers, ..Usage::default() }), ..Profile::default() };
+            let scenario = Scenario { nodes: Some(nodes), faults, ..Scenario::new("raft-kv", "log") };
+            let draw =
+                |seed| scenario.draw(&shakedown_workloads::Kv::default(), seed, &crate::plan::tests::info(), &profile);
+
+            let is_split = |plan: &Plan| plan.search.holds.iter().any(|hold| hold.clients.is_some());
+            Vec::from_iter((0..16).map(draw).filter(is_split))
+        };
+
+        assert_eq!(splits(true, 5, None).len(), 5);
+        for plan in splits(true, 3, Some(vec!["partition"])).into_iter().chain(splits(true, 4, None)) {
+            plan.validate().unwrap();
+            assert_eq!(Plan::from_json(serde_json::json!(plan)).unwrap(), plan);
+            assert!(plan.nodes.len() == 4 || plan.faults.iter().all(|fault| fault.kind() == Kind::Partition));
+        }
+
+        assert!(splits(false, 3, None).is_empty());
+        assert!(splits(true, 2, None).is_empty());
+        assert!(splits(true, 3, Some(vec!["kill"])).is_empty());
+    }
 
     #[test]
     fn the_plans_of_a_service_follow_its_profile_and_survive_their_files() {

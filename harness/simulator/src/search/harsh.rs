@@ -5,12 +5,15 @@
 //! | 0, 2 | the operations come in waves, which last as long as the faults |
 //! | 1 | all clients send each operation in the same millisecond, in every other such seed to the same node |
 //! | 3 | outages of up to ten minutes |
+//!
+//! For a replicated service, five of sixteen seeds have [`splits`] instead.
 
 mod crashes;
 mod ending;
 mod outages;
 mod relevant;
 mod sparse;
+mod splits;
 
 use std::time::Duration;
 
@@ -37,6 +40,7 @@ pub(super) enum Style {
     Waves,
     Lockstep { at_one_node: bool },
     Outages,
+    Splits,
 }
 
 /// The faults of a plan.
@@ -45,7 +49,7 @@ pub(super) enum Disturbance {
     DiskCrashes(Vec<Kind>),
     /// One or two kinds.
     Sparse(Vec<Kind>),
-    /// Only without faults, a request that hangs has no excuse.
+    /// Only without faults, a request that hangs has no excuse. Splits bring their own.
     None,
 }
 
@@ -54,6 +58,7 @@ impl Generator<'_> {
     pub(crate) fn style(&self) -> Option<Style> {
         self.profile.usage.map(|_| match self.number % 8 {
             _ if self.has_open_load => Style::Waves,
+            _ if matches!(self.number % 16, 0 | 5 | 6 | 8 | 13) && self.may_split() => Style::Splits,
             1 => Style::Lockstep { at_one_node: true },
             5 => Style::Lockstep { at_one_node: false },
             3 | 7 if self.scenario.rollout().is_none() => Style::Outages,
@@ -61,7 +66,20 @@ impl Generator<'_> {
         })
     }
 
+    /// True if the nodes talk to each other, have a minority, and may be partitioned. A rollout or a signal needs the
+    /// usual faults around it.
+    fn may_split(&self) -> bool {
+        let is_replicated = self.usage().peers && self.scenario.nodes.is_some_and(|nodes| nodes >= 3);
+        let is_plain = self.scenario.rollout().is_none() && self.profile.grace.is_none();
+        let has_time = self.scenario.stop_ms <= LASTING_MS / 4;
+        is_replicated && is_plain && has_time && self.possible(3).contains(&Kind::Partition)
+    }
+
     pub(crate) fn disturbance(&self) -> Disturbance {
+        if self.style() == Some(Style::Splits) {
+            return Disturbance::None;
+        }
+
         let asks_for_faults =
             self.scenario.kinds().is_some() || self.scenario.rollout().is_some() || self.profile.grace.is_some();
         if self.profile.usage.is_none() || asks_for_faults || self.has_open_load {
@@ -101,6 +119,7 @@ impl Generator<'_> {
                 }
             }
             Style::Outages => outages::insert(self, plan, &mut harsh.not_before_ms),
+            Style::Splits => splits::insert(self, plan, &mut harsh.not_before_ms),
         }
 
         plan.recovery_ms = self.recovery_ms(plan);

@@ -139,6 +139,28 @@ fn a_hold_has_only_reads_or_no_operations() {
 }
 
 #[test]
+fn a_hold_may_spare_half_of_the_clients() {
+    let hold = json!({"after_ms": 500, "lasts_ms": 200, "is_idle": true, "clients": "clients-1"});
+    let run = run_with(json!({"holds": [hold]}), Vec::new());
+
+    let during = run
+        .execution
+        .history
+        .operations()
+        .filter(|operation| operation.invoked_at().is_some_and(|time| (501_000_000..700_000_000).contains(&time)));
+    assert_eq!(BTreeSet::from_iter(during.map(|operation| operation.process() % 3)), [1].into());
+}
+
+#[test]
+fn the_busiest_node_is_the_leader() {
+    let trigger = json!({"name": "busiest", "after_ms": 800, "boundary": "busiest", "seed": 0});
+    let run = run_with(json!({"triggers": [trigger]}), Vec::new());
+
+    let mut elections = run.execution.trace.iter().filter(|event| event.text("role") == Some("leader"));
+    assert_eq!(run.execution.fired["busiest"], elections.next().expect("a node leads").host);
+}
+
+#[test]
 fn a_small_limit_makes_rare_work_frequent() {
     let snapshots = |search| run_with(search, Vec::new()).record.reach["snapshot-taken"];
     assert!(snapshots(json!({"limits": {"snapshot": 4}})) > 2 * snapshots(json!({})));
@@ -149,6 +171,7 @@ fn a_malformed_setting_is_refused() {
     let hold = json!({"on": "t", "after_ms": 0, "lasts_ms": 1, "is_idle": true});
     for (search, place) in [
         (json!({"holds": [hold]}), "holds[0]"),
+        (json!({"holds": [{"after_ms": 0, "lasts_ms": 1, "is_idle": true, "clients": "n1"}]}), "holds[0]"),
         (json!({"limits": {"batch": 0}}), "limits"),
         (json!({"reads": [7]}), "reads"),
     ] {

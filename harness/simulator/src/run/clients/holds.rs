@@ -9,6 +9,7 @@ use shakedown_workloads::Workload;
 
 use super::pace::{now_ms, sleep_until};
 use super::{ClientRun, Phase};
+use crate::faults::HALVES;
 use crate::plan::{Hold, PlanError, SearchSetting, invalid_at};
 use crate::run::untyped::Planned;
 
@@ -28,6 +29,14 @@ pub(crate) struct Holds {
 struct Scheduled {
     span_ms: Range<u64>,
     is_idle: bool,
+    /// The position in [`HALVES`]. `None` for all clients.
+    half: Option<usize>,
+}
+
+impl Scheduled {
+    fn holds(&self, client: u32) -> bool {
+        self.span_ms.contains(&now_ms()) && self.half.is_none_or(|half| client as usize % HALVES.len() == half)
+    }
 }
 
 /// A read that a hold has added to the planned operations.
@@ -60,16 +69,17 @@ impl Holds {
         for hold in self.planned.iter().filter(|hold| hold.on.as_deref() == trigger) {
             let begins = now_ms + hold.after_ms;
             let is_idle = hold.is_idle || self.reads.is_empty();
+            let half = HALVES.iter().position(|half| hold.clients.as_deref() == Some(half));
 
             let mut scheduled = self.scheduled.borrow_mut();
             let place = scheduled.partition_point(|other| other.span_ms.start <= begins);
-            scheduled.insert(place, Scheduled { span_ms: begins..begins + hold.lasts_ms, is_idle });
+            scheduled.insert(place, Scheduled { span_ms: begins..begins + hold.lasts_ms, is_idle, half });
         }
     }
 
     /// Keeps a client from its step at this position while a hold lasts. Together, the clients go through all reads.
     pub(super) async fn delay(&self, client: &mut ClientRun, position: usize) {
-        while let Some(hold) = self.current()
+        while let Some(hold) = self.current(client.seat.number)
             && client.phase() == Phase::Faults
         {
             let stop_ms = client.seat.shared.stop_ms.max(now_ms() + 1);
@@ -88,10 +98,10 @@ impl Holds {
         }
     }
 
-    fn current(&self) -> Option<Scheduled> {
+    fn current(&self, client: u32) -> Option<Scheduled> {
         let mut scheduled = self.scheduled.borrow_mut();
         while scheduled.pop_front_if(|hold| hold.span_ms.end <= now_ms()).is_some() {}
-        scheduled.front().filter(|hold| hold.span_ms.start <= now_ms()).cloned()
+        scheduled.iter().take_while(|hold| hold.span_ms.start <= now_ms()).find(|hold| hold.holds(client)).cloned()
     }
 
     pub(crate) fn take_reads(&self) -> Vec<HeldRead> {

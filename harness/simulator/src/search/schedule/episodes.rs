@@ -162,6 +162,7 @@ impl Script<'_> {
             }
             Onset::On { .. } => return,
         };
-        self.search.holds.push(Hold { on, after_ms, lasts_ms, is_idle: self.chance.random_bool(0.25) });
+        let is_idle = self.chance.random_bool(0.25);
+        self.search.holds.push(Hold { on, after_ms, lasts_ms, is_idle, clients: None });
     }
 }

@@ -24,6 +24,8 @@ pub enum Boundary {
     Connection,
     /// A process starts again.
     Start,
+    /// The node that has sent the most of late sends again. Mostly, that is a leader.
+    Busiest,
 }
 
 /// One instant of a [`Boundary`].

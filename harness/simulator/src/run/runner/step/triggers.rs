@@ -4,7 +4,7 @@
 //! A plan can't know which kinds of messages its run will have. Each trigger therefore ranks all kinds by a hash, and
 //! waits for the highest one seen so far. A kind that occurs once gets as many triggers as one that occurs constantly.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -19,12 +19,16 @@ use crate::simulation::network::boundaries::{self, Boundary, Crossing, Detail, h
 
 /// Further kinds of messages are ignored. In a protocol that seems to have more, most never occur again.
 const MAX_KINDS: usize = 32;
+/// The busiest node is that with the most of these last sends. They span a few rounds of heartbeats.
+const RECENT_SENDS: usize = 32;
 
 pub(crate) struct Triggers {
     /// Sorted by `after_ms`.
     waiting: Vec<Waiting>,
     /// The kinds that have occurred so far.
     seen: Vec<SeenKind>,
+    /// The nodes of the last sends, the latest last.
+    senders: VecDeque<Host>,
     watches_disks: bool,
     /// True if the syncs of directories count as kinds too.
     watches_names: bool,
@@ -63,8 +67,9 @@ impl Triggers {
     pub(crate) fn watch(plan: &Plan, own_nodes: usize) -> Triggers {
         let mut watched = Vec::new();
         for trigger in &plan.search.triggers {
-            if !watched.contains(&trigger.boundary) {
-                watched.push(trigger.boundary);
+            let boundary = if trigger.boundary == Boundary::Busiest { Boundary::Send } else { trigger.boundary };
+            if !watched.contains(&boundary) {
+                watched.push(boundary);
             }
         }
 
@@ -79,6 +84,7 @@ impl Triggers {
         Triggers {
             waiting: triggers.iter().cloned().map(|trigger| Waiting { trigger, kind: None }).collect(),
             seen: Vec::new(),
+            senders: VecDeque::new(),
             watches_disks: triggers.iter().any(|trigger| trigger.boundary == Boundary::Disk),
             watches_names: false,
             fired: BTreeMap::new(),
@@ -118,6 +124,23 @@ impl Triggers {
         Some(self.waiting.remove(due).trigger.name)
     }
 
+    /// Records a send. If no node has sent more of late, removes a due trigger of the busiest node and returns its name.
+    fn take_at_busiest(&mut self, sender: Host, now_ms: u64) -> Option<String> {
+        if self.senders.len() == RECENT_SENDS {
+            self.senders.pop_front();
+        }
+        self.senders.push_back(sender);
+
+        let mut armed = self.waiting.iter().take_while(|waiting| waiting.trigger.after_ms <= now_ms);
+        let due = armed.position(|waiting| waiting.trigger.boundary == Boundary::Busiest)?;
+        let is_busiest = self.senders.iter().all(|other| self.recent_sends(*other) <= self.recent_sends(sender));
+        is_busiest.then(|| self.waiting.remove(due).trigger.name)
+    }
+
+    fn recent_sends(&self, node: Host) -> usize {
+        self.senders.iter().filter(|sender| **sender == node).count()
+    }
+
     /// Records the kind of a node's call. If a trigger is due at that call, removes the trigger and returns its name.
     pub(crate) fn take_at(&mut self, crossing: &Crossing, nemesis: &Nemesis, now_ms: u64) -> Option<String> {
         let kind = kind_of(&crossing.detail, nemesis);
@@ -146,7 +169,15 @@ impl Run {
             let kind = kind_of(&detail, &self.nemesis);
             self.triggers.learn(boundary, kind);
 
-            if may_fire && let Some(name) = self.triggers.take_due(boundary, kind, self.step) {
+            if !may_fire {
+                continue;
+            }
+
+            let mut due = self.triggers.take_due(boundary, kind, self.step);
+            if due.is_none() && boundary == Boundary::Send {
+                due = self.triggers.take_at_busiest(host, self.step);
+            }
+            if let Some(name) = due {
                 // The faults and the holds of the plan name the trigger that they follow.
                 self.nemesis.observe(host, &name, None, None, self.step);
                 self.shared.holds.schedule(Some(&name), self.step);
@@ -191,6 +222,22 @@ pub(crate) fn kind_of(detail: &Detail, nemesis: &Nemesis) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_trigger_waits_for_the_node_that_has_sent_the_most_of_late() {
+        let name = "busiest".to_owned();
+        let mut triggers =
+            Triggers::new(&[Trigger { name, after_ms: 10, boundary: Boundary::Busiest, seed: 0, call: None }]);
+
+        // Node 0 has led for long, and then node 2.
+        for sender in [[0, 1, 0, 2].repeat(100), [2, 0, 2, 1].repeat(8)].concat() {
+            assert_eq!(triggers.take_at_busiest(sender, 9), None);
+        }
+        assert_eq!(
+            [0, 1, 2, 2].map(|sender| triggers.take_at_busiest(sender, 10).is_some()),
+            [false, false, true, false]
+        );
+    }
 
     #[test]
     fn a_rare_kind_gets_as_many_triggers_as_a_frequent_one() {
