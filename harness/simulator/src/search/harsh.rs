@@ -6,7 +6,7 @@
 //! | 1 | all clients send each operation in the same millisecond, in every other such seed to the same node |
 //! | 3 | outages of up to ten minutes |
 //!
-//! For a replicated service, five of sixteen seeds have [`splits`] instead.
+//! For a replicated service, five of sixteen seeds have [`splits`] instead. Each other kind of plan keeps a seed.
 
 mod crashes;
 mod ending;
@@ -58,7 +58,7 @@ impl Generator<'_> {
     pub(crate) fn style(&self) -> Option<Style> {
         self.profile.usage.map(|_| match self.number % 8 {
             _ if self.has_open_load => Style::Waves,
-            _ if matches!(self.number % 16, 0 | 5 | 6 | 8 | 13) && self.may_split() => Style::Splits,
+            _ if matches!(self.number % 16, 0 | 4 | 5 | 6 | 10) && self.may_split() => Style::Splits,
             1 => Style::Lockstep { at_one_node: true },
             5 => Style::Lockstep { at_one_node: false },
             3 | 7 if self.scenario.rollout().is_none() => Style::Outages,
