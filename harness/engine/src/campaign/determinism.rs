@@ -46,7 +46,7 @@ impl Recorded {
 
     /// Describes the first difference to another run.
     pub fn differs_from(&self, other: &Recorded) -> Option<String> {
-        let traces = [self, other].map(|recorded| recorded.lines(self.has_derived() && other.has_derived()));
+        let traces = [self, other].map(Recorded::reported_lines);
         if let Some(at) = first_difference(&traces[0], &traces[1]) {
             let [one, other] = traces.map(|trace| describe(trace.get(at).copied()));
             return Some(format!("the first difference is in line {} of the trace: first {one}; then {other}", at + 1));
@@ -65,14 +65,9 @@ impl Recorded {
         }
     }
 
-    /// True if answers were derived from messages. Recordings of earlier releases lack them.
-    fn has_derived(&self) -> bool {
-        self.trace.iter().any(is_derived)
-    }
-
-    /// The lines of the trace, with or without derived answers.
-    fn lines(&self, with_derived: bool) -> Vec<&TraceLine> {
-        self.trace.iter().filter(|line| with_derived || !is_derived(line)).collect()
+    /// The trace without derived answers, since releases differ in how they derive them.
+    fn reported_lines(&self) -> Vec<&TraceLine> {
+        self.trace.iter().filter(|line| !is_derived(line)).collect()
     }
 
     /// Describes the first message that differs, in runs with the same trace and history.

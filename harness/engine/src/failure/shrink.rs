@@ -95,8 +95,11 @@ pub fn shrink_and_report(
         // It may pass with more time to recover, or because the system is not deterministic.
         search.failure.is_in(&shrunk).then_some((search, shrunk, is_cut_short))
     };
-    let (search, mut shrunk, is_cut_short) =
-        with_short_recovery(pairing, &failing, &whole, &meter).and_then(attempt).or_else(|| attempt(failing))?;
+    let quick = with_short_recovery(pairing, &failing, &whole, &meter).and_then(attempt);
+    let (search, mut shrunk, is_cut_short) = quick.or_else(|| {
+        meter.restore_half();
+        attempt(failing)
+    })?;
 
     // The cuts of programs never try to do without an operation of the proof.
     let is_finished = !is_cut_short && !search.has_spare_parts && !shrunk.has_programs();

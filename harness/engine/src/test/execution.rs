@@ -112,7 +112,9 @@ impl ErasedTest<'_> {
 
         // A campaign panics at a plan that can't run. A harsh test has ruled that out with its run without faults.
         self.pairing.draw(&self.scenario, seeds[0]).map_err(TestFailure::setup)?;
-        let first = if self.plans.is_harsh() { None } else { Some(self.run(seeds[0])?) };
+        // Runs that share state must come in a fixed order, so the repetition can't run beside the next seed.
+        let repeats_beside = self.plans.is_harsh() && !self.is_alone.load(Ordering::Relaxed);
+        let first = if repeats_beside { None } else { Some(self.run(seeds[0])?) };
         let mut findings = self.run_all(seeds, first.as_ref(), limit.and_then(|limit| begun.checked_add(limit)));
 
         if findings.calls_turmoil && self.fall_back_to_mild() {
@@ -128,7 +130,10 @@ impl ErasedTest<'_> {
             self.check_repeats(&worst, first.as_ref())?;
             let unsaved = self.save(&mut worst).err();
             if worst.record.effect() != VerdictWord::Valid {
-                self.check_clients(&worst)?;
+                // A passing run proves that the clients can be served.
+                if findings.runs.iter().all(|run| run.verdict != VerdictWord::Valid) {
+                    self.check_clients(&worst)?;
+                }
                 return Err(self.report(worst, unsaved, &findings.runs));
             }
 

@@ -39,6 +39,11 @@ impl Meter {
         self.used.update(|used| used + work);
     }
 
+    /// Leaves at least half of the work to a search that has to begin again.
+    pub(super) fn restore_half(&self) {
+        self.used.update(|used| used.min(self.for_search / 2));
+    }
+
     /// The work that the search may still do.
     pub(super) fn left(&self) -> u64 {
         self.for_search.saturating_sub(self.used.get())
