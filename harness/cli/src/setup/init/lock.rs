@@ -7,7 +7,7 @@ use toml_edit::{ArrayOfTables, Item};
 
 use super::change::Change;
 use super::{cargo, settings};
-use crate::output::CliError;
+use crate::output::{CliError, warn};
 
 /// Returns the names of the crates that have moved. The arguments are manifests.
 pub(super) fn update(package: &Path, workspace: &Path) -> Result<Vec<String>, CliError> {
@@ -40,6 +40,7 @@ fn resolve(package: &Path) -> Result<(), CliError> {
 /// library needs anyway, and that few projects have.
 fn resolve_unlocked(package: &Path) -> Result<(), CliError> {
     let unlock = Change::edit(package, &|manifest| settings::add_dependency(manifest, "cpu-time", &|| Ok("1".into())))?;
+    warn("note: some locked crates conflict with the library. While cargo moves them, Cargo.toml lists `cpu-time`");
     unlock.write()?;
     let resolved = resolve(package);
     unlock.undo()?;
