@@ -20,7 +20,7 @@ enum First {
     /// It never answers.
     Waits,
     /// Only n1 answers.
-    WaitsUnlessFirst,
+    WaitsExceptAtN1,
     /// It answers only the first two requests.
     WaitsAfterTwo,
     /// It counts its requests in a file.
@@ -51,9 +51,9 @@ impl System for Responder {
                     }
                     First::SendsToAnUnknownHost => socket.send(&Address { host: Arc::from("n9"), port: 9 }, b"hello"),
                     First::Waits => continue,
-                    First::WaitsUnlessFirst if &*node.name != "n1" => continue,
+                    First::WaitsExceptAtN1 if &*node.name != "n1" => continue,
                     First::WaitsAfterTwo if requests > 2 => continue,
-                    First::WaitsUnlessFirst | First::WaitsAfterTwo => {}
+                    First::WaitsExceptAtN1 | First::WaitsAfterTwo => {}
                     First::CountsInAFile => {
                         let path = std::env::temp_dir().join(format!("shakedown-count-{}", std::process::id()));
                         let count = std::fs::read(&path).map_or(0, |bytes| bytes.len());
@@ -138,7 +138,7 @@ fn a_service_that_never_answers_is_a_wrong_setup() {
 fn clients_that_ask_only_a_follower_are_named_and_not_shrunk() {
     // With one client, only the final reads reach the other nodes.
     for clients in [3, 1] {
-        let test = test_of(First::WaitsUnlessFirst).nodes(3).clients(clients).recovery(Duration::from_secs(1));
+        let test = test_of(First::WaitsExceptAtN1).nodes(3).clients(clients).recovery(Duration::from_secs(1));
         let failure = test.seeds(0..1).check().expect_err("two nodes never answer");
         assert_eq!(failure.kind(), FailureKind::Setup, "{failure}");
 
