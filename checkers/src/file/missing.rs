@@ -7,7 +7,7 @@ use super::alternatives::first_wrong_answer;
 use super::checked::VerdictKind;
 use super::error::ITEM;
 use super::judge::Prepared;
-use super::{CheckError, Checked, ErrorKind, Request, initial, operation_counts};
+use super::{CheckError, Checked, ErrorKind, Request, doubts, initial, operation_counts};
 use crate::check::Subject;
 use crate::history::Item;
 use crate::model::{Initial, ModelKind};
@@ -214,6 +214,8 @@ impl Request {
         }
 
         let trials = self.trials(failed, &answer);
+        self.require_all_lines(failed, &trials)?;
+
         let with_verdict = |kind| trials.iter().find(|trial| trial.checked.kind() == kind);
         if let Some(trial) = with_verdict(VerdictKind::Valid).or_else(|| with_verdict(VerdictKind::Unknown)) {
             // A mapping leaves no doubt about what the file means.
@@ -231,6 +233,26 @@ impl Request {
             let mut reading = std::mem::take(&mut failed.reading);
             reading.notes.push(trial.note(&answer));
             *failed = Checked { reading, ..trial.checked };
+        }
+        Ok(())
+    }
+
+    /// The first violation has stood without the lines that were not understood. The verdict of a trial may need them.
+    fn require_all_lines(&self, failed: &mut Checked, trials: &[Trial]) -> Result<(), CheckError> {
+        let Some(account) = &failed.reading.account else { return Ok(()) };
+        if account.unreadable == 0 {
+            return Ok(());
+        }
+
+        for Trial { checked, .. } in trials {
+            let with_lines = Checked { reading: failed.reading.clone(), ..checked.clone() };
+            if with_lines.is_proven() {
+                continue;
+            }
+            if !self.reader().skips_unreadable {
+                return Err(doubts::unreadable(account, None));
+            }
+            failed.reading.has_skipped = true;
         }
         Ok(())
     }

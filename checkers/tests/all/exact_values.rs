@@ -158,6 +158,20 @@ fn a_proof_shows_no_nil_that_the_file_lacks_without_saying_so() {
 }
 
 #[test]
+fn a_line_that_was_not_understood_comes_before_an_answer_that_nobody_wrote() {
+    let operation = |function: &str, value: &str| {
+        let event = |kind| format!(r#"{{"process":0,"type":"{kind}","f":"{function}","value":{value}}}"#);
+        format!("{}\n{}\n", event("invoke"), event("ok"))
+    };
+
+    for last in ["0", "2"] {
+        let text = [operation("read", "0"), operation("write", "100000000000000000001"), operation("read", last)];
+        let refusal = question(text.concat());
+        assert!(refusal.contains("fits into 64 bits"), "{refusal}");
+    }
+}
+
+#[test]
 fn a_value_that_was_written_cannot_stand_for_nothing() {
     let refusal = checked(table(&["write,x,0", "read,x,0"]), |options| options.missing = Some(Value::Int(0)));
     assert!(refusal.unwrap_err().to_string().contains("also writes"));
