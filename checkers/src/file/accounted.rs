@@ -48,7 +48,7 @@ impl<'a> Check<'a> {
 
         // The write of a value may be among the operations that were dropped.
         if self.before.operations() == 0 {
-            self.request.settle_missing(&mut checked).map_err(|error| error.in_file(self.file))?;
+            self.request.settle_missing(&mut checked, self.file)?;
         }
         Ok(checked)
     }

@@ -107,7 +107,7 @@ impl<'a> Growing<'a> {
         let mut result = match self.violation {
             Some(mut violation) if !is_in_doubt => {
                 if self.before.operations() == 0 {
-                    self.request.settle_missing(&mut violation).map_err(|error| error.in_file(self.file))?;
+                    self.request.settle_missing(&mut violation, self.file)?;
                 }
                 Ok(Checked { reading: rest.map(|(_, account)| Reading::new(account)).unwrap_or_default(), ..violation })
             }

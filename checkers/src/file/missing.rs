@@ -1,6 +1,8 @@
 //! Answers that stand for "nothing", such as `{}`, `(nil)`, -1 or 0. They are found by their role, not by a list: one
 //! value that a proof blames, and that nobody wrote.
 
+use std::path::Path;
+
 use shakedown_history::internal::{STORE_ANSWERS, printable, quoted, typed};
 
 use super::alternatives::first_wrong_answer;
@@ -203,7 +205,7 @@ impl Trial {
 impl Request {
     /// Asks about an answer that nobody wrote, if the violation vanishes when it stands for nothing. If another violation
     /// remains, that one becomes the proof.
-    pub(super) fn settle_missing(&self, failed: &mut Checked) -> Result<(), CheckError> {
+    pub(super) fn settle_missing(&self, failed: &mut Checked, file: &Path) -> Result<(), CheckError> {
         let is_declared = self.reader().mapping().is_some_and(|mapping| mapping.missing().is_some());
         if self.options.missing.is_some() || is_declared {
             return Ok(());
@@ -223,7 +225,7 @@ impl Request {
                 failed.reading.notes.push(finding(&answer, trial));
                 return Ok(());
             }
-            return Err(question(failed, &answer, trial));
+            return Err(question(failed, &answer, trial).in_file(file));
         }
 
         let latest = trials.into_iter().max_by_key(|trial| (first_wrong_answer(&trial.checked), trial.preference()));
